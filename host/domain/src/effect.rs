@@ -140,6 +140,14 @@ pub enum Effect {
         /// The step that is about to begin.
         step: DeletionStep,
     },
+    /// Write down how far a suspension has come; its steps are the first three of a deletion. Answered with
+    /// [`crate::event::Answer::Persisted`].
+    PersistSuspension {
+        /// To be given back.
+        ticket: Ticket,
+        /// The step that is about to begin; nothing after the last.
+        step: Option<DeletionStep>,
+    },
     /// Remove the finalizer: nothing of the application is left.
     RemoveFinalizer {
         /// To be given back.
@@ -179,6 +187,7 @@ impl Effect {
             | Self::Purge { ticket }
             | Self::Undeploy { ticket }
             | Self::PersistDeletion { ticket, .. }
+            | Self::PersistSuspension { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
             Self::Cancel { .. } | Self::WriteStatus(_) => None,
         }
@@ -194,6 +203,10 @@ pub enum Cause {
     SettingsChanged,
     /// `spec.maintenance` changed.
     MaintenanceChanged,
+    /// `spec.resourceRequests` changed.
+    ResourceRequestsChanged,
+    /// What templates see of the platform changed.
+    PlatformChanged,
     /// `spec.packageVersion` changed.
     UpdateStarted,
     /// The application is being deleted.
@@ -221,12 +234,14 @@ impl Cause {
         match self {
             Self::SettingsChanged
             | Self::MaintenanceChanged
+            | Self::ResourceRequestsChanged
             | Self::UpdateStarted
             | Self::RemovalStarted
             | Self::RetryRequested
             | Self::RollbackRequested
             | Self::RollbackWithdrawn => true,
             Self::Scheduled
+            | Self::PlatformChanged
             | Self::DriftDetected
             | Self::HookValuesChanged
             | Self::RequirementsLost
@@ -248,6 +263,8 @@ impl Cause {
             Self::Scheduled => "Scheduled",
             Self::SettingsChanged => "SettingsChanged",
             Self::MaintenanceChanged => "MaintenanceChanged",
+            Self::ResourceRequestsChanged => "ResourceRequestsChanged",
+            Self::PlatformChanged => "PlatformChanged",
             Self::UpdateStarted => "UpdateStarted",
             Self::RemovalStarted => "RemovalStarted",
             Self::DriftDetected => "DriftDetected",

@@ -7,6 +7,7 @@ use crate::hook::{Change, HookDeclaration};
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
 use crate::release::tracking::Tracking;
+use crate::resources::ResourceRequest;
 
 /// What the `Application` object says.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -38,13 +39,33 @@ pub struct Desired {
     pub field_conflicts: String,
     /// Requests of the operator that cannot be read. They count as not made, and are shown.
     pub refused: Vec<RefusedRequest>,
+    /// `spec.resourceRequests`.
+    pub resource_requests: Vec<ResourceRequest>,
+    /// What its status says. It counts when a process sees the object for the first time.
+    pub recorded: Recorded,
+}
+
+/// What an earlier process left in the status of an `Application`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Recorded {
+    /// Generation that the status is about.
+    pub generation: i64,
+    /// Version whose objects were applied last.
+    pub version: Option<String>,
+    /// The condition `Installed` holds.
+    pub installed: bool,
+    /// The version took the place of another one.
+    pub updated: bool,
+    /// Step of a suspension that has not ended.
+    pub suspension_step: Option<DeletionStep>,
 }
 
 /// A request of an operator that comes to nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusedRequest {
-    /// Where it was made: the name of an annotation.
+    /// Where it was made: the name of an annotation, or a field such as `spec.update`.
     pub place: String,
     /// Why: stable reason, message, hint.
     pub failure: Failure,
@@ -59,6 +80,10 @@ pub enum Event {
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met.
     Requirements(Vec<String>),
+    /// What templates see of the platform changed.
+    PlatformChanged,
+    /// A bundle that could not be fetched or loaded may be available now.
+    CatalogueChanged,
     /// A schedule is due.
     ScheduleDue {
         /// Hook.
@@ -110,6 +135,8 @@ pub enum Answer {
     Missing(u32),
     /// The revision that [`crate::effect::Effect::PinRollback`] found.
     Revision(u32),
+    /// This step of a suspension is written down.
+    Persisted(Option<DeletionStep>),
     /// What an operator asked for cannot be done, now or later.
     Refused(Failure),
     /// It was stopped because of [`crate::effect::Effect::Cancel`]; or it was so stopped that nothing came of it.

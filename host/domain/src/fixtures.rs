@@ -47,21 +47,7 @@ pub(crate) fn objects(name: &str) -> KubernetesBinding {
 
 /// An application of this version without settings or special wishes.
 pub(crate) fn desired(version: &str) -> Desired {
-    Desired {
-        generation: 1,
-        version: version.to_owned(),
-        settings: json!({}),
-        maintenance: false,
-        deleting: false,
-        skip_delete_hooks: false,
-        skip_hooks: vec![],
-        retry: String::new(),
-        deletion_step: None,
-        rollback_to: None,
-        take_over: false,
-        field_conflicts: String::new(),
-        refused: Vec::new(),
-    }
+    Desired { generation: 1, version: version.to_owned(), settings: json!({}), ..Desired::default() }
 }
 
 /// A first revision that ended well.

@@ -7,8 +7,11 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+pub mod configuration;
 pub mod declaration;
 pub mod effect;
+pub mod election;
+pub mod endpoint;
 pub mod error;
 pub mod event;
 #[cfg(test)]
@@ -26,6 +29,7 @@ pub mod queue;
 pub mod release;
 pub mod request;
 pub mod requirement;
+pub mod resources;
 pub mod run;
 pub mod schedule;
 pub mod schema;

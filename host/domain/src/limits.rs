@@ -193,6 +193,15 @@ pub const METRIC_SERIES_PER_HOOK: usize = 100;
 pub const METRIC_SERIES_PER_APPLICATION: usize = 1000;
 /// Run records kept for one application.
 pub const RUN_RECORDS: usize = 500;
+/// Runs that the status of an `Application` lists: those of one reconciliation of an ordinary package.
+pub const RECENT_RUNS: usize = 5;
+/// Addresses that the status of an `Application` lists.
+pub const STATUS_URLS: usize = 64;
+/// Bytes of one such address, and of its description. With [`STATUS_URLS`] far below what an object may have.
+pub const URL_BYTES: usize = 1024;
+/// How long a process that takes an installed application over leaves its status alone while it has nothing new to say:
+/// enough to fetch and compile a package.
+pub const TAKE_OVER_QUIET: Duration = Duration::from_secs(60);
 /// Changes that one run is told of by name; the snapshot has the rest.
 pub const CHANGES_PER_RUN: usize = 1000;
 /// Smallest interval at which the objects of a release are checked for existence; the largest is a minute more.

@@ -43,10 +43,28 @@ thread_local! {
     static MADE: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
 }
 
+/// How long an application waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Intervals {
+    /// Before a task of the lifecycle is tried again.
+    pub lifecycle: Backoff,
+    /// Before a run of a hook queue is tried again.
+    pub hooks: Backoff,
+    /// Between two looks for missing objects; up to a quarter more, so that not all applications look at once.
+    pub restoration: std::time::Duration,
+}
+
+impl Default for Intervals {
+    fn default() -> Self {
+        Self { lifecycle: Backoff::LIFECYCLE, hooks: Backoff::HOOK, restoration: crate::limits::RESTORATION_MIN }
+    }
+}
+
 /// One application.
 #[derive(Debug, Clone, PartialEq)]
 pub struct App {
     id: ApplicationId,
+    intervals: Intervals,
     desired: Tracked<Option<Desired>>,
     loaded: Tracked<Option<Loaded>>,
     candidate: Option<Loaded>,
@@ -79,6 +97,10 @@ pub struct App {
     cause: Cause,
     /// The status as it was made last.
     shown: Option<Box<Status>>,
+    /// The status of an earlier process stands until this moment, or until this one knows better.
+    quiet_until: Option<Time>,
+    /// Step of a suspension that is written down.
+    suspension: Option<DeletionStep>,
 }
 
 /// Takes one event and says what to do about it.
@@ -89,6 +111,8 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Observed(desired) => app.observed(desired, now, &mut out),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
+        Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
+        Event::CatalogueChanged => app.catalogue_changed(),
         Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
@@ -97,7 +121,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Tick => app.tick(now),
     }
     app.pump(now, &mut out);
-    app.show(&mut out);
+    app.show(now, &mut out);
     (app, out)
 }
 
@@ -105,8 +129,15 @@ impl App {
     /// An application of which nothing is known yet.
     #[must_use]
     pub fn new(id: ApplicationId) -> Self {
+        Self::with_intervals(id, Intervals::default())
+    }
+
+    /// The same with intervals other than the defaults.
+    #[must_use]
+    pub fn with_intervals(id: ApplicationId, intervals: Intervals) -> Self {
         Self {
             id,
+            intervals,
             desired: Tracked::default(),
             loaded: Tracked::default(),
             candidate: None,
@@ -116,7 +147,7 @@ impl App {
             release: false,
             removing: false,
             rollback: None,
-            lifecycle: Tracked::new(Queue::new(Backoff::LIFECYCLE)),
+            lifecycle: Tracked::new(Queue::new(intervals.lifecycle)),
             hooks: BTreeMap::new(),
             paces: BTreeMap::new(),
             running_in_lifecycle: None,
@@ -131,6 +162,8 @@ impl App {
             facts: Tracked::default(),
             cause: Cause::Scheduled,
             shown: None,
+            quiet_until: None,
+            suspension: None,
         }
     }
 
@@ -181,7 +214,7 @@ impl App {
     pub fn wake(&self) -> Option<Time> {
         let lifecycle = self.lifecycle.wake().filter(|_| !self.lifecycle_waits());
         let drift = self.next_drift.filter(|_| self.lifecycle.is_empty());
-        self.hooks_wake().into_iter().chain(lifecycle).chain(drift).min()
+        self.hooks_wake().into_iter().chain(lifecycle).chain(drift).chain(self.quiet_until).min()
     }
 
     pub(crate) fn facts(&self) -> &Facts {
@@ -210,7 +243,11 @@ impl App {
 
     /// Asks for the status to be written if it is another one. It is made anew only if something that it is made of was
     /// touched: most events are about hooks, and most runs of hooks change nothing that users see.
-    fn show(&mut self, out: &mut Vec<Effect>) {
+    fn show(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.quiet_until.is_some_and(|until| now < until && self.is_catching_up()) {
+            return;
+        }
+        self.quiet_until = None;
         let touched = [
             self.facts.take_touched(),
             self.lifecycle.take_touched(),
@@ -235,12 +272,34 @@ impl App {
         self.shown = Some(Box::new(status));
     }
 
+    /// Whether this process is only on its way to where an earlier one was. Showing each step of that would turn every
+    /// application of a cluster from ready to pending and back at each restart.
+    fn is_catching_up(&self) -> bool {
+        let same_wish = self.desired.as_ref().is_some_and(|it| it.recorded.generation == it.generation);
+        let on_its_way = match self.lifecycle.head() {
+            Some(head) => head.failure.is_none(),
+            None => self.facts.awaits_health(),
+        };
+        same_wish && on_its_way && !self.removing && self.unmet().is_empty() && !self.facts.has_news()
+    }
+
     // ---- events ----
+
+    fn catalogue_changed(&mut self) {
+        if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Deploy { .. } | Task::Load { .. })) {
+            self.lifecycle.hurry();
+        }
+    }
 
     fn observed(&mut self, desired: Desired, now: Time, out: &mut Vec<Effect>) {
         let old = self.desired.replace(desired);
         let Some(new) = self.desired.as_ref().cloned() else { return };
         self.facts.generation = new.generation;
+        if old.is_none() {
+            self.facts.taken_over(&new.recorded);
+            self.suspension = new.recorded.suspension_step;
+            self.quiet_until = new.recorded.version.as_ref().map(|_| now.after(crate::limits::TAKE_OVER_QUIET));
+        }
         let skips_changed = old.as_ref().is_some_and(|old| old.skip_hooks != new.skip_hooks);
         if skips_changed {
             self.skips_changed(now);
@@ -274,6 +333,8 @@ impl App {
             self.reschedule(Cause::SettingsChanged, now, out);
         } else if old.maintenance != new.maintenance {
             self.reschedule(Cause::MaintenanceChanged, now, out);
+        } else if old.resource_requests != new.resource_requests {
+            self.reschedule(Cause::ResourceRequestsChanged, now, out);
         } else if skips_changed
             || old.retry != new.retry
             || old.take_over != new.take_over

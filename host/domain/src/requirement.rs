@@ -376,9 +376,50 @@ pub struct Platform {
     pub deckhouse_version: Option<Version>,
     /// Enabled modules and their versions.
     pub modules: BTreeMap<String, Version>,
+    /// Packages that are installed in the namespace that this is about, and their versions.
+    pub applications: BTreeMap<String, Version>,
+    /// What templates see as `.Platform`, beside the versions.
+    pub values: serde_json::Map<String, serde_json::Value>,
 }
 
 impl Platform {
+    /// The platform as the requirements of a package see it: the other installed packages count as modules, unless there
+    /// is a module of their name.
+    #[must_use]
+    pub fn seen_by(mut self, package: &str) -> Self {
+        for (name, version) in self.applications.iter().filter(|(name, _)| *name != package) {
+            self.modules.entry(name.clone()).or_insert_with(|| version.clone());
+        }
+        self
+    }
+
+    /// `.Platform` of templates on a cluster of this version.
+    #[must_use]
+    pub fn for_templates(&self, kube_version: &str) -> serde_json::Value {
+        let mut root = serde_json::Value::Object(self.values.clone());
+        crate::values::merge(&mut root, &serde_json::json!({"discovery": {"kubernetesVersion": kube_version}}));
+        if let Some(version) = &self.deckhouse_version {
+            root["deckhouseVersion"] = format!("v{version}").into();
+        }
+        root
+    }
+
+    /// Whether templates make the same of both.
+    #[must_use]
+    pub fn renders_like(&self, other: &Self) -> bool {
+        let Self { kubernetes_version, deckhouse_version, values, modules: _, applications: _ } = self;
+        (kubernetes_version, deckhouse_version, values)
+            == (&other.kubernetes_version, &other.deckhouse_version, &other.values)
+    }
+
+    /// Reads the version that an API server says. What vendors append (`v1.30.2-eks-036c24b`) is no pre-release.
+    ///
+    /// # Errors
+    /// As [`parse_version`].
+    pub fn parse_server_version(text: &str) -> Result<Version, BadConstraint> {
+        parse_version(text.split(['-', '+']).next().unwrap_or(text))
+    }
+
     /// Reads a version of the platform, where `dev` stands for a version newer than all.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Failure, Loaded, Workloads};
+use crate::event::{Failure, Loaded, Recorded, Workloads};
 use crate::hook::Stage;
 use crate::limits::STATUS_MESSAGE_BYTES;
 use crate::pipeline::{
@@ -19,8 +19,11 @@ use crate::pipeline::{
 use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 
+mod activity;
 #[cfg(test)]
 mod tests;
+
+pub use activity::{Activity, Milestone};
 
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
@@ -90,6 +93,8 @@ impl Default for Failing {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Facts {
     pub(crate) generation: i64,
+    /// Generation of the last reconciliation that ended well.
+    reconciled: i64,
     /// Version that an update leads to.
     pub(crate) target: Option<String>,
     /// Version whose objects were applied last.
@@ -123,6 +128,7 @@ impl Default for Facts {
     fn default() -> Self {
         Self {
             generation: 0,
+            reconciled: 0,
             target: None,
             version: None,
             filesystem: Condition::Unknown,
@@ -151,6 +157,24 @@ impl Facts {
     /// The objects of one version are in the cluster, and another version is wanted.
     fn updating(&self) -> bool {
         self.held.is_none() && self.version.is_some() && self.target.is_some() && self.target != self.version
+    }
+
+    /// What an earlier process has installed is installed, also while its package cannot be fetched.
+    pub(crate) fn taken_over(&mut self, recorded: &Recorded) {
+        self.version.clone_from(&recorded.version);
+        self.installed = recorded.version.is_some();
+        self.suspended = self.installed && !recorded.installed;
+        self.updated = recorded.updated;
+    }
+
+    /// Objects are being applied, or a hook is in trouble.
+    pub(crate) fn has_news(&self) -> bool {
+        matches!(self.manifests, Condition::False { .. }) || !self.failing_hooks.is_empty() || !self.degraded.is_empty()
+    }
+
+    /// The objects are as rendered, and the first word on their health is still to come.
+    pub(crate) fn awaits_health(&self) -> bool {
+        self.workloads == Workloads::Unknown && !self.maintained && self.held.is_none()
     }
 
     pub(crate) fn adopted(&mut self, loaded: &Loaded) {
@@ -194,6 +218,7 @@ impl Facts {
             self.configured = Condition::True;
         }
         self.maintained = maintenance;
+        self.reconciled = self.generation;
         self.suspended = false;
         self.installed = true;
     }
@@ -236,6 +261,8 @@ pub struct Status {
     pub summary: Summary,
     /// In detail.
     pub conditions: Vec<StatusCondition>,
+    /// Whether waiting helps.
+    pub activity: Activity,
     /// Version whose objects were applied last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_version: Option<String>,
@@ -251,10 +278,12 @@ impl Status {
     /// Whether the other one says the same but for the progress of an apply. Such a status can wait a moment.
     #[must_use]
     pub fn same_but_for_tracking(&self, other: &Self) -> bool {
-        let Self { observed_generation, summary, conditions, current_version, deletion_step, tracking: _ } = self;
+        let Self { observed_generation, summary, conditions, activity, current_version, deletion_step, tracking: _ } =
+            self;
         *observed_generation == other.observed_generation
             && *summary == other.summary
             && *conditions == other.conditions
+            && *activity == other.activity
             && *current_version == other.current_version
             && *deletion_step == other.deletion_step
     }
@@ -303,6 +332,7 @@ pub fn refused(generation: i64, why: &Failure) -> Status {
             tip: hint.clone().unwrap_or_default(),
         },
         conditions: vec![condition("Ready")],
+        activity: Activity::Stalled(reason.clone()),
         current_version: None,
         deletion_step: None,
         tracking: None,
@@ -363,6 +393,7 @@ pub(crate) fn of(app: &App) -> Status {
         observed_generation: facts.generation,
         summary,
         conditions,
+        activity: activity::of(app, &blockers),
         current_version: facts.version.clone(),
         deletion_step: facts.deletion,
         tracking: facts.tracking.clone(),
@@ -421,7 +452,8 @@ fn requests(app: &App) -> Option<StatusCondition> {
     let (_, first) = refused.first()?;
     let lines = refused.iter().map(|(place, failure)| {
         let hint = failure.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
-        format!("annotation {place}: {}{hint}", failure.message)
+        let what = if place.starts_with("spec.") { "field" } else { "annotation" };
+        format!("{what} {place}: {}{hint}", failure.message)
     });
     Some(StatusCondition {
         kind: "RequestsAccepted".to_owned(),
@@ -567,6 +599,11 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     }
     if let Some(blocker) = blockers.iter().find(|blocker| blocker.reason == "RequirementsUnmet") {
         let state = if facts.installed || facts.suspended { "Suspended" } else { "Pending" };
+        if let Some(failure) = failure {
+            let message =
+                format!("{}; {} failed: {}: {}", blocker.message, progress(app), failure.reason, failure.message);
+            return make(state, message, failure.hint.as_deref());
+        }
         return make(state, blocker.message.clone(), blocker.hint.as_deref());
     }
     let updating = facts.updating();

@@ -244,7 +244,7 @@ fn base(package: &Package, settings: &Value) -> Value {
 }
 
 /// Merges objects, and replaces everything else.
-fn merge(below: &mut Value, above: &Value) {
+pub(crate) fn merge(below: &mut Value, above: &Value) {
     match (below, above) {
         (Value::Object(below), Value::Object(above)) => {
             for (key, value) in above {

@@ -194,7 +194,18 @@ impl App {
     }
 
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
+        let step = match at {
+            DisableAt::Bindings => self.suspension,
+            DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
+            DisableAt::Uninstall => Some(DeletionStep::Uninstall),
+            DisableAt::After(_) => Some(DeletionStep::AfterHooks),
+            DisableAt::Stop | DisableAt::Idle => None,
+        };
         match at {
+            // An earlier process came further.
+            DisableAt::Before(_) if self.suspension > step => Act::Become(Task::Disable(DisableAt::Uninstall)),
+            DisableAt::Uninstall if self.suspension > step => Act::Become(Task::Disable(DisableAt::After(0))),
+            _ if self.suspension != step => Act::effect(Effect::PersistSuspension { ticket: self.ticket(), step }),
             // A process that begins with a suspension has none, and hooks need their snapshots.
             DisableAt::Bindings if self.bindings || !self.has_delete_hooks() => {
                 Act::Become(Task::Disable(DisableAt::Before(0)))

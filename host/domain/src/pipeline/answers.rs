@@ -11,6 +11,9 @@ use crate::queue::Time;
 use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::Condition;
 
+/// Reasons of a fetch that was answered, with "there is no such thing".
+const NOT_IN_CATALOGUE: [&str; 3] = ["RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
+
 impl App {
     pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let Some(head) = self.lifecycle.head_mut() else { return };
@@ -18,7 +21,7 @@ impl App {
         let cancelled = head.cancelled;
         let task = head.task.clone();
         self.running_in_lifecycle = None;
-        self.learn(&task, &answer, now);
+        self.learn(&task, &answer);
         if cancelled {
             self.lifecycle.pop();
             return;
@@ -32,6 +35,8 @@ impl App {
             return;
         }
         match (task, answer) {
+            // The step itself is still to be done.
+            (_, Answer::Persisted(_)) => {}
             (Task::Deploy { .. }, _) => {
                 self.lifecycle.pop();
             }
@@ -48,11 +53,13 @@ impl App {
                 self.lifecycle.pop();
                 let met = unmet.is_empty();
                 *self.unmet = Some(unmet);
-                if met {
-                    self.begin_reconciliation(now);
-                } else if self.release {
+                // A suspension that an earlier process began is finished, also if its reason is gone.
+                if self.suspension.is_some() || (!met && self.release) {
                     self.cause = Cause::RequirementsLost;
                     self.push(Task::Disable(DisableAt::Bindings), now);
+                }
+                if met {
+                    self.begin_reconciliation(now);
                 }
             }
             (Task::Configure | Task::CheckDrift, answer) => {
@@ -210,7 +217,11 @@ impl App {
     }
 
     /// What an answer tells of the world, whether or not anybody still waits for it.
-    fn learn(&mut self, task: &Task, answer: &Answer, _now: Time) {
+    fn learn(&mut self, task: &Task, answer: &Answer) {
+        if let Answer::Persisted(step) = answer {
+            self.suspension = *step;
+            return;
+        }
         let ended_well = !matches!(answer, Answer::Failed(_) | Answer::Refused(_) | Answer::Cancelled);
         match task {
             Task::Enable(EnableAt::Bindings)
@@ -270,7 +281,11 @@ impl App {
         let attempts = self.lifecycle.head().map_or(0, |head| head.failures).saturating_add(1);
         let tried_enough = attempts >= limits::REMOVAL_LOAD_ATTEMPTS;
         let gives_up = match task {
-            Task::Deploy { .. } => tried_enough,
+            Task::Deploy { .. } => {
+                // Nobody waits for a package that never existed, or whose hooks are not wanted.
+                let misspelt = self.facts.version.is_none() && NOT_IN_CATALOGUE.contains(&failure.reason.as_str());
+                tried_enough || misspelt || self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks)
+            }
             Task::Load { .. } | Task::Switch(_) => tried_enough || failure.retry_after_ms.is_none(),
             _ => false,
         };

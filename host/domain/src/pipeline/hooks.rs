@@ -9,7 +9,7 @@ use crate::effect::{Cause, Effect};
 use crate::event::Answer;
 use crate::hook::{Change, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
-use crate::queue::{Backoff, Entry, Queue, Time};
+use crate::queue::{Entry, Queue, Time};
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = "BindingNotSynchronised";
@@ -91,7 +91,7 @@ impl App {
 
     /// One dirty flag for each hook and kind of trigger: what waits already takes the new changes along.
     fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
-        let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(Backoff::HOOK));
+        let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks));
         for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == task.hook) {
             match (&mut entry.task.trigger, &task.trigger) {
                 (Trigger::Events(waiting), Trigger::Events(new)) => {

@@ -5,7 +5,7 @@ use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::limits;
-use crate::queue::{Backoff, Time};
+use crate::queue::Time;
 use crate::status::Condition;
 
 impl App {
@@ -42,7 +42,7 @@ impl App {
             self.values_changed = now;
             self.values_loop = self.values_loop.saturating_add(1);
             if let Some(over) = self.values_loop.checked_sub(limits::VALUES_LOOP).filter(|over| *over > 0) {
-                start = now.after(Backoff::LIFECYCLE.wait(over, None));
+                start = now.after(self.intervals.lifecycle.wait(over, None));
             }
         } else if cause != Cause::DriftDetected {
             self.values_loop = 0;
@@ -120,7 +120,8 @@ impl App {
 
     pub(super) fn begin_removal(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Some(desired) = self.desired.as_ref() else { return };
-        let version = desired.version.clone();
+        // What is removed is what was installed: the version that is wanted may never have been there.
+        let version = self.facts.version.clone().unwrap_or_else(|| desired.version.clone());
         let step = desired.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
         self.removing = true;
         self.facts.refused_rollback = None;
@@ -175,13 +176,14 @@ impl App {
         }
     }
 
-    /// The next look for missing objects: four to five minutes from now, spread by the name of the application.
+    /// The next look for missing objects: spread by the name of the application.
     pub(super) fn plan_drift_check(&mut self, now: Time) {
         if self.maintenance() || !self.release {
             return;
         }
         let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        let wait = limits::RESTORATION_MIN + std::time::Duration::from_millis(spread % 60_000);
+        let wait =
+            self.intervals.restoration + self.intervals.restoration / 4000 * u32::try_from(spread % 1000).unwrap_or(0);
         self.next_drift = Some(now.after(wait));
     }
 }

@@ -104,6 +104,7 @@ impl World {
                 self.released = Some(released(&self.digest, *maintenance));
                 Answer::Done
             }
+            Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
             Effect::CheckDrift { .. } => Answer::Missing(0),
             Effect::PinRollback { .. } => Answer::Revision(1),
             Effect::Rollback { revision, .. } => match self.released.take() {
@@ -178,6 +179,7 @@ fn word(effect: &Effect) -> String {
     match effect {
         Effect::RunHook { hook, trigger, .. } => format!("{} {hook}", trigger.as_str()),
         Effect::PersistDeletion { step, .. } => format!("persist {}", step.as_str()),
+        Effect::PersistSuspension { step, .. } => format!("suspend {}", step.map_or("done", DeletionStep::as_str)),
         other => {
             let text = format!("{other:?}");
             text.split([' ', '{']).next().unwrap_or_default().to_owned()
@@ -321,7 +323,19 @@ fn lost_requirements_suspend_and_met_ones_resume() {
     world.take_log();
     world.send(Event::Requirements(vec!["module 'x' is not enabled".into()]));
     world.settle();
-    assert_eq!(world.take_log(), ["beforeDeleteHelm c", "Uninstall", "afterDeleteHelm d", "StopBindings"]);
+    assert_eq!(
+        world.take_log(),
+        [
+            "suspend BeforeHooks",
+            "beforeDeleteHelm c",
+            "suspend Uninstall",
+            "Uninstall",
+            "suspend AfterHooks",
+            "afterDeleteHelm d",
+            "suspend done",
+            "StopBindings"
+        ]
+    );
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Suspended");
     world.send(Event::Requirements(vec![]));
     world.settle();
@@ -329,6 +343,35 @@ fn lost_requirements_suspend_and_met_ones_resume() {
     assert_eq!(log[..3], ["Configure", "StartBindings", "synchronization a"]);
     assert!(!log.iter().any(|word| word.starts_with("onStartup")), "once per load: {log:?}");
     assert_eq!(world.status.as_ref().unwrap().summary.message, "");
+}
+
+#[test]
+fn a_new_process_finishes_a_suspension_before_it_installs_again() {
+    let all = ["beforeDeleteHelm c", "Uninstall", "afterDeleteHelm d", "suspend done", "Apply"];
+    for (done, step) in
+        [DeletionStep::BeforeHooks, DeletionStep::Uninstall, DeletionStep::AfterHooks].into_iter().enumerate()
+    {
+        let mut world = World::new();
+        let recorded = crate::event::Recorded { suspension_step: Some(step), ..Default::default() };
+        world.send(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
+        world.settle();
+        world.log.retain(|word| all.contains(&word.as_str()));
+        assert_eq!(world.log, all[done..], "{step:?}");
+    }
+}
+
+#[test]
+fn a_version_that_never_existed_delays_no_deletion_and_one_that_appears_is_fetched_at_once() {
+    let mut world = World::new();
+    world.send(Event::Observed(desired("9.9.9")));
+    world.fail("VersionNotFound");
+    world.send(Event::CatalogueChanged);
+    assert_eq!(world.take_log(), ["Deploy", "Deploy"]);
+    world.fail("VersionNotFound");
+    world.send(Event::Observed(Desired { deleting: true, ..desired("9.9.9") }));
+    world.fail("VersionNotFound");
+    while world.answer() {}
+    assert!(world.app.is_finished());
 }
 
 #[test]

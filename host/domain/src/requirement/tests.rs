@@ -95,6 +95,7 @@ fn modules(entries: &[(&str, &str)]) -> Platform {
         kubernetes_version: Some(version("1.30.2")),
         deckhouse_version: Some(version("1.70.3")),
         modules: entries.iter().map(|(name, text)| ((*name).to_owned(), version(text))).collect(),
+        ..Platform::default()
     }
 }
 
@@ -158,5 +159,25 @@ proptest! {
             let _ = constraint.matches(&Version::new(1, 2, 3));
             prop_assert_eq!(Constraint::parse(constraint.as_str()), Ok(constraint));
         }
+    }
+}
+
+#[test]
+fn other_installed_packages_count_as_modules_unless_there_is_such_a_module() {
+    let versions = |all: &[(&str, u64)]| {
+        all.iter().map(|(name, major)| ((*name).to_owned(), Version::new(*major, 0, 0))).collect()
+    };
+    let platform = Platform {
+        modules: versions(&[("db", 1)]),
+        applications: versions(&[("db", 2), ("cache", 3), ("shop", 4)]),
+        ..Platform::default()
+    };
+    assert_eq!(platform.seen_by("shop").modules, versions(&[("db", 1), ("cache", 3)]));
+}
+
+#[test]
+fn what_vendors_append_to_the_version_of_a_server_is_no_pre_release() {
+    for text in ["v1.30.2", "v1.30.2-eks-036c24b", "v1.30.2-gke.0100", "v1.30.2+k3s1"] {
+        assert_eq!(Platform::parse_server_version(text), Ok(Version::new(1, 30, 2)));
     }
 }

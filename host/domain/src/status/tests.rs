@@ -75,6 +75,7 @@ impl Scene {
             Effect::Render { .. } => {
                 Answer::Rendered(Rendered { digest: digest(), released: self.released.clone(), missing: 0 })
             }
+            Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
             Effect::CheckDrift { .. } => Answer::Missing(0),
             _ => Answer::Done,
         };
@@ -663,4 +664,58 @@ fn a_message_of_any_length_fits_into_a_status() {
     }
     let short = Scene::ready().then(lost("ä")).shown.expect("the status has changed");
     assert_eq!(short.summary.message, "ä");
+}
+
+#[test]
+fn programs_read_whether_to_wait_and_events_tell_where_it_came_to() {
+    let changed = |n: i64| Event::Observed(Desired { generation: n, settings: json!({"a": n}), ..desired("1.0.0") });
+    let deleted = || Event::Observed(Desired { deleting: true, ..desired("1.0.0") });
+    let soon = Answer::Failed(Failure { retry_after_ms: Some(1000), ..Failure::new("NotYet", "soon") });
+    let invalid = || Scene::ready().then(changed(2)).fails("Bad");
+    let cases = [
+        (Scene::installing(), "Ready=False Reconciling=True Pending", None),
+        (Scene::installing().fails("Gone"), "Ready=False Stalled=True DownloadFailed", Some("DownloadFailed")),
+        (Scene::installing().until(is_hook).answer(Some(soon)), "Ready=False Reconciling=True HookFailed", None),
+        (Scene::ready(), "Ready=True Ready", Some("Reconciled")),
+        (Scene::ready().later(), "Ready=True Ready", Some("Reconciled")),
+        (Scene::ready().then(changed(2)), "Ready=False Reconciling=True SettingsChanged", None),
+        (Scene::ready().then(changed(2)).rest(), "Ready=True Ready", Some("Reconciled")),
+        (invalid(), "Ready=True Stalled=True SettingsInvalid", Some("SettingsInvalid")),
+        (invalid().then(changed(3)), "Ready=False Reconciling=True SettingsInvalid", None),
+        (Scene::ready().then(lost("x is off")).rest(), "Ready=False Stalled=True Suspended", Some("Suspended")),
+        (Scene::ready().then(deleted()), "Ready=False Reconciling=True Deleting", Some("Deleting")),
+        (Scene::ready().then(deleted()).fails("No"), "Ready=False Stalled=True DeletionFailed", Some("DeletionFailed")),
+    ];
+    for (scene, expected, event) in cases {
+        let status = scene.app.status();
+        let mut read = status.published_conditions();
+        read.retain(|it| ["Ready", "Reconciling", "Stalled"].contains(&it.kind.as_str()));
+        let words: String = read.iter().map(|it| format!("{}={} ", it.kind, it.status)).collect();
+        assert_eq!(words + &read.last().unwrap().reason, expected);
+        assert_eq!(status.milestone().map(|it| it.reason).as_deref(), event, "{expected}");
+    }
+}
+
+#[test]
+fn a_restart_leaves_the_status_alone_until_there_is_news() {
+    let restarted = |generation| {
+        let recorded =
+            Recorded { generation: 1, version: Some("1.0.0".into()), installed: true, ..Recorded::default() };
+        let scene = Scene { released: Some(released("d", false)), ..Scene::new() };
+        scene.then(Event::Observed(Desired { recorded, generation, ..desired("1.0.0") }))
+    };
+    let caught_up = restarted(1).rest();
+    assert_eq!(caught_up.shown, None);
+    assert_eq!(caught_up.then(Event::Health(Workloads::Healthy)).status(), Scene::ready().status());
+    let without_registry = restarted(1).fails("Unreachable").status();
+    assert_eq!(
+        without_registry[..3],
+        [
+            "Degraded | Unreachable: it broke | mend it",
+            "generation 1 version 1.0.0 deletion -",
+            "Installed=True Installed | "
+        ]
+    );
+    assert!(restarted(2).shown.is_some(), "a wish that nobody has answered is answered at once");
+    assert!(restarted(1).later().shown.is_some(), "what takes long is shown");
 }

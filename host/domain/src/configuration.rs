@@ -1,0 +1,150 @@
+//! The configuration file of the operator: what the platform has, and what is granted to which applications.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use crate::grant::{Grant, Interface, Permission, matches_glob};
+use crate::identity::dns_label;
+use crate::package::Problem;
+use crate::package::document::{Document, join};
+use crate::requirement::Platform;
+
+#[cfg(test)]
+mod tests;
+
+/// `apiVersion` of the file, if it says one.
+pub const API_VERSION: &str = "barbless.dev/v1alpha1";
+/// `kind` of the file.
+pub const KIND: &str = "OperatorConfiguration";
+
+/// A configuration that is valid. The default has no modules and grants nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Configuration {
+    /// The platform, without what only the cluster knows.
+    pub platform: Platform,
+    grants: Vec<Rule>,
+}
+
+/// What one application is trusted with. The default is every interface, none of which reaches the cluster, and no
+/// permission.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Trust {
+    as_requested: bool,
+    permissions: Vec<Permission>,
+    interfaces: Option<BTreeSet<Interface>>,
+    /// The ServiceAccount of its namespace as which its objects are read and written; the operator's own if absent.
+    pub service_account: Option<String>,
+}
+
+impl Trust {
+    /// The grant for a package that asks for this.
+    #[must_use]
+    pub fn grant(&self, requested: &[Permission]) -> Grant {
+        let requested = if self.as_requested { requested } else { &[] };
+        let mut grant = Grant::with([requested, &self.permissions].concat());
+        if let Some(interfaces) = &self.interfaces {
+            grant.interfaces.retain(|it| *it == Interface::PatchCollector || interfaces.contains(it));
+        }
+        grant
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
+struct File {
+    api_version: Option<String>,
+    kind: String,
+    platform: Option<Value>,
+    grants: Option<Vec<Value>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "an object")]
+struct PlatformSection {
+    version: Option<String>,
+    modules: BTreeMap<String, String>,
+    values: Map<String, Value>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
+struct Rule {
+    packages: Vec<String>,
+    repositories: Option<Vec<String>>,
+    namespaces: Option<Vec<String>>,
+    #[serde(default)]
+    as_requested: bool,
+    #[serde(default)]
+    permissions: Vec<Permission>,
+    interfaces: Option<BTreeSet<Interface>>,
+    service_account: Option<String>,
+}
+
+impl Configuration {
+    /// Reads the text of a file. An empty one is refused: it may be half written, and lost modules suspend applications.
+    ///
+    /// # Errors
+    /// The problems of all its parts, with their lines.
+    pub fn parse(name: &str, text: &str) -> Result<Self, Vec<Problem>> {
+        let document = Document::parse(name, text)?;
+        let mut reading = Reading { document: &document, problems: Vec::new() };
+        let Some(file) = reading.part::<File>("", &document.value) else { return Err(reading.problems) };
+        if file.kind != KIND || file.api_version.is_some_and(|it| it != API_VERSION) {
+            reading.refuse("/kind", &format!("must be {KIND} of {API_VERSION}"));
+        }
+        let section: PlatformSection = file.platform.and_then(|it| reading.part("/platform", &it)).unwrap_or_default();
+        let mut version = |pointer: &str, text: &str| {
+            Platform::parse_platform_version(text).map_err(|bad| reading.refuse(pointer, &bad.why)).ok()
+        };
+        let deckhouse_version = section.version.and_then(|text| version("/platform/version", &text));
+        let modules = section.modules.into_iter().filter_map(|(name, text)| {
+            version(&join("/platform/modules", &name), &text).map(|version| (name, version))
+        });
+        let platform =
+            Platform { deckhouse_version, modules: modules.collect(), values: section.values, ..Platform::default() };
+        let mut grants = Vec::new();
+        for (index, rule) in file.grants.iter().flatten().enumerate() {
+            let Some(rule) = reading.part::<Rule>(&format!("/grants/{index}"), rule) else { continue };
+            if let Some(Err(bad)) = rule.service_account.as_ref().map(|name| dns_label("ServiceAccount", name)) {
+                reading.refuse(&format!("/grants/{index}/serviceAccount"), &bad);
+            }
+            grants.push(rule);
+        }
+        if reading.problems.is_empty() { Ok(Self { platform, grants }) } else { Err(reading.problems) }
+    }
+
+    /// What the first rule that matches says of an application.
+    #[must_use]
+    pub fn trust(&self, repository: &str, package: &str, namespace: &str) -> Trust {
+        let any = |patterns: &[String], name: &str| patterns.iter().any(|pattern| matches_glob(pattern, name));
+        let rule = self.grants.iter().find(|rule| {
+            any(&rule.packages, package)
+                && rule.repositories.as_ref().is_none_or(|it| any(it, repository))
+                && rule.namespaces.as_ref().is_none_or(|it| any(it, namespace))
+        });
+        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) = rule.cloned() else {
+            return Trust::default();
+        };
+        Trust { as_requested, permissions, interfaces, service_account }
+    }
+}
+
+struct Reading<'a> {
+    document: &'a Document,
+    problems: Vec<Problem>,
+}
+
+impl Reading<'_> {
+    fn part<T: DeserializeOwned>(&mut self, pointer: &str, value: &Value) -> Option<T> {
+        T::deserialize(value).map_err(|error| self.refuse(pointer, &error)).ok()
+    }
+
+    fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
+        let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
+        self.problems
+            .push(problem.hint(format!("the file has `kind: {KIND}`, `platform` and `grants`: see docs/operator.md")));
+    }
+}

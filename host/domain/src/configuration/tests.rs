@@ -1,0 +1,39 @@
+use serde_json::json;
+
+use super::*;
+
+#[test]
+fn the_first_rule_that_matches_decides_and_none_means_no_permission() {
+    let text = "kind: OperatorConfiguration
+grants:
+- {packages: [shop], namespaces: [team-*], repositories: [ours], asRequested: true}
+- {packages: ['sh*'], interfaces: [log], permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]}
+";
+    let configuration = Configuration::parse("c.yaml", text).unwrap();
+    let requested =
+        [serde_json::from_value(json!({"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]})).unwrap()];
+    let granted = |repository, package, namespace| {
+        let grant = configuration.trust(repository, package, namespace).grant(&requested);
+        (grant.permissions.iter().map(|it| it.kinds.concat()).collect::<String>(), grant.interfaces.len())
+    };
+    assert_eq!(granted("ours", "shop", "team-a"), ("Secret".into(), Interface::ALL.len()));
+    assert_eq!(granted("theirs", "shop", "team-a"), ("ConfigMap".into(), 2));
+    assert_eq!(granted("ours", "shop", "other"), ("ConfigMap".into(), 2));
+    assert_eq!(granted("ours", "blog", "team-a"), (String::new(), Interface::ALL.len()));
+}
+
+#[test]
+fn all_that_is_wrong_is_told_with_its_line() {
+    let text = "kind: Other
+platform:
+  modules:
+    db: newest
+grants:
+- {packages: [a], namespace: [b]}
+- {packages: [a], serviceAccount: 'x:y'}
+";
+    let problems = Configuration::parse("c.yaml", text).unwrap_err();
+    let places: Vec<_> = problems.iter().map(|it| (it.line.unwrap(), it.path.as_str())).collect();
+    assert_eq!(places, [(1, "kind"), (4, "platform.modules.db"), (6, "grants[0]"), (7, "grants[1].serviceAccount")]);
+    assert!(Configuration::parse("c.yaml", "").is_err());
+}

@@ -1,0 +1,109 @@
+//! The status for programs: the conditions of kstatus, which `kubectl wait`, Flux and cli-utils read, and Events.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Blocker, Condition, Status, StatusCondition};
+use crate::effect::Cause;
+use crate::event::Workloads;
+use crate::limits::BREAKER_FAILURES;
+use crate::pipeline::{App, Task};
+
+/// Whether waiting helps; each with a stable reason.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Activity {
+    /// It is as wanted.
+    Current,
+    /// It is on its way.
+    Reconciling(String),
+    /// It is tried again, but somebody probably has to do something.
+    Stalled(String),
+}
+
+/// What is worth an Event, once.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Milestone {
+    /// Something went wrong.
+    pub warning: bool,
+    /// Stable reason.
+    pub reason: String,
+    /// For users.
+    pub message: String,
+}
+
+pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
+    let facts = app.facts();
+    let head = app.lifecycle().head().filter(|head| head.task != Task::CheckDrift);
+    let failure = head.and_then(|head| head.failure.as_ref());
+    // One who fails and says when to come again is waiting for something.
+    let waits =
+        failure.is_some_and(|it| it.retry_after_ms.is_some()) && head.is_some_and(|it| it.failures < BREAKER_FAILURES);
+    let reconciling = |reason: &str| Activity::Reconciling(reason.to_owned());
+    let stalled = |reason: &str| Activity::Stalled(reason.to_owned());
+    if app.is_removing() {
+        return if failure.is_some() && !waits { stalled("DeletionFailed") } else { reconciling("Deleting") };
+    }
+    if !app.unmet().is_empty() {
+        return if facts.installed { stalled("Suspended") } else { reconciling("RequirementsUnmet") };
+    }
+    // What failed for an earlier wish says nothing of the one that is being tried.
+    let new_wish = head.is_some() && facts.reconciled != facts.generation;
+    let untried = new_wish && failure.is_none() && facts.failing_hooks.is_empty();
+    match (blockers.first(), &facts.workloads) {
+        (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
+        (Some(blocker), _) => stalled(&blocker.reason),
+        _ if !facts.installed || facts.suspended => reconciling("Pending"),
+        _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling("SettingsChanged"),
+        _ if new_wish || facts.manifests != Condition::True => reconciling("ApplyingManifests"),
+        (_, Workloads::Degraded(_)) => stalled("Degraded"),
+        (_, Workloads::Progressing(_)) => reconciling("Reconciling"),
+        _ if facts.awaits_health() => reconciling("Reconciling"),
+        _ => Activity::Current,
+    }
+}
+
+impl Status {
+    /// The conditions as the object has them: those of Deckhouse, and `Reconciling` or `Stalled` while one of them holds.
+    /// `Ready` is always among them, and never true of a generation that is still on its way.
+    #[must_use]
+    pub fn published_conditions(&self) -> Vec<StatusCondition> {
+        let mut conditions = self.conditions.clone();
+        let (kind, reason, on_its_way) = match &self.activity {
+            Activity::Current => return conditions,
+            Activity::Reconciling(reason) => ("Reconciling", reason, true),
+            Activity::Stalled(reason) => ("Stalled", reason, false),
+        };
+        let condition = |kind: &str, status: &str| StatusCondition {
+            kind: kind.to_owned(),
+            status: status.to_owned(),
+            reason: reason.clone(),
+            message: self.summary.message.clone(),
+        };
+        match conditions.iter_mut().find(|it| it.kind == "Ready") {
+            Some(ready) if on_its_way && ready.status == "True" => *ready = condition("Ready", "False"),
+            Some(_) => {}
+            None => conditions.push(condition("Ready", "False")),
+        }
+        conditions.push(condition(kind, "True"));
+        conditions
+    }
+
+    /// The Event of this status; steps on the way have none.
+    #[must_use]
+    pub fn milestone(&self) -> Option<Milestone> {
+        let in_maintenance = self.conditions.iter().any(|it| it.reason == "NoResourceReconciliation");
+        let (warning, reason, message) = match &self.activity {
+            Activity::Stalled(reason) => (true, reason.as_str(), self.summary.message.clone()),
+            Activity::Reconciling(reason) => match reason.as_str() {
+                "Deleting" => (false, "Deleting", "the application is being deleted".to_owned()),
+                "RequirementsUnmet" => (false, "RequirementsUnmet", self.summary.message.clone()),
+                _ => return None,
+            },
+            Activity::Current if in_maintenance => (false, "InMaintenance", "objects are left alone".to_owned()),
+            Activity::Current => {
+                let (version, generation) = (self.current_version.as_ref()?, self.observed_generation);
+                (false, "Reconciled", format!("version {version} is ready (generation {generation})"))
+            }
+        };
+        Some(Milestone { warning, reason: reason.to_owned(), message })
+    }
+}
