@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::{Desired, Failure};
+use barbless_domain::event::{Desired, Failure, Recorded, RefusedRequest};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::request::Requests;
+use barbless_domain::resources::ResourceRequest;
+use barbless_domain::run::RunRecord;
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::Cluster;
 use crate::crd::{
-    Application, ApplicationSpec, ApplicationStatus, Condition, CurrentVersion, FINALIZER, GROUP, Maintenance, Summary,
-    VERSION, crds,
+    Application, ApplicationSpec, ApplicationStatus, Condition, CurrentVersion, FINALIZER, GROUP, Maintenance,
+    RecentRun, Summary, UpdateMode, VERSION, crds,
 };
 use crate::error::Error;
 use crate::event::seconds;
@@ -36,6 +38,14 @@ pub struct SeenApplication {
     pub desired: Desired,
     /// The whole object.
     pub application: Arc<Application>,
+}
+
+impl SeenApplication {
+    /// Whether the [`FINALIZER`] is on it.
+    #[must_use]
+    pub fn has_finalizer(&self) -> bool {
+        self.application.metadata.finalizers.iter().flatten().any(|it| it == FINALIZER)
+    }
 }
 
 /// What happens to Applications.
@@ -180,18 +190,42 @@ fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
 /// What an Application wants, as the pipeline reads it.
 fn desired(application: &Application) -> Desired {
     let Application { metadata, spec, status } = application;
-    let step = status.as_ref().and_then(|status| status.deletion_step.clone());
     let requests = metadata.annotations.as_ref().map(Requests::of).unwrap_or_default();
-    requests.onto(Desired {
+    let resource_requests = spec.resource_requests.iter().map(|request| ResourceRequest {
+        kind: format!("{:?}", request.kind),
+        name: request.name.clone(),
+        replicas: request.replicas,
+        containers: request.containers.iter().map(|it| (it.name.clone(), it.resources.clone())).collect(),
+    });
+    let mut desired = requests.onto(Desired {
         generation: metadata.generation.unwrap_or_default(),
-        version: spec.package_version.clone(),
+        version: spec.package_version.strip_prefix('v').unwrap_or(&spec.package_version).to_owned(),
         settings: spec.settings.clone().unwrap_or_else(|| json!({})),
         maintenance: spec.maintenance == Some(Maintenance::NoResourceReconciliation),
         deleting: metadata.deletion_timestamp.is_some(),
         // A word that this version does not know: the deletion begins anew, which is safe.
-        deletion_step: step.and_then(|step| serde_json::from_value(step.into()).ok()),
+        deletion_step: status.as_ref().and_then(step_of),
+        resource_requests: resource_requests.collect(),
+        recorded: status.as_ref().map(recorded).unwrap_or_default(),
         ..Desired::default()
-    })
+    });
+    if spec.update.as_ref().is_some_and(|update| update.mode != UpdateMode::Manual) {
+        let failure = Failure::new("UpdatesAreManual", "new versions are never taken automatically")
+            .hint("change spec.packageVersion to update");
+        desired.refused.push(RefusedRequest { place: "spec.update".to_owned(), failure });
+    }
+    desired
+}
+
+fn recorded(status: &ApplicationStatus) -> Recorded {
+    let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.status == "True");
+    Recorded {
+        generation: status.observed_generation.unwrap_or_default(),
+        version: status.current_version.as_ref().map(|current| current.version.clone()),
+        installed: holds("Installed"),
+        updated: holds("UpdateInstalled"),
+        suspension_step: status.suspension_step.as_deref().and_then(|step| serde_json::from_value(step.into()).ok()),
+    }
 }
 
 impl Cluster {
@@ -458,6 +492,12 @@ impl Cluster {
         self.change_status(&reference(id), |before, is_deleted| {
             keep_transitions(&mut status.conditions, before, now);
             let mut status = status.clone();
+            status.suspension_step.clone_from(&before.suspension_step);
+            // A process that has applied nothing yet leaves what an earlier one has applied.
+            if status.current_version.is_some() && status.last_applied_configuration.is_none() {
+                status.last_applied_configuration.clone_from(&before.last_applied_configuration);
+                status.urls.clone_from(&before.urls);
+            }
             // Somebody else may have brought the deletion further.
             if is_deleted && step_of(before) > step_of(&status) {
                 status.deletion_step.clone_from(&before.deletion_step);
@@ -503,6 +543,17 @@ impl Cluster {
             (step_of(before) < Some(step)).then_some(status)
         });
         Ok(written.await?.is_some())
+    }
+
+    /// Writes down how far the suspension of an Application has come; nothing when it has ended.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn persist_suspension_step(&self, id: &ApplicationId, step: Option<DeletionStep>) -> Result<(), Error> {
+        let change = |before: &ApplicationStatus, _| {
+            Some(ApplicationStatus { suspension_step: step.and_then(word), ..before.clone() }).filter(|it| it != before)
+        };
+        self.change_status(&reference(id), change).await.map(drop)
     }
 
     /// Changes a status as it is: what `change` makes of it is written only over the state that it was made of. `change`
@@ -574,7 +625,7 @@ impl From<&barbless_domain::status::Status> for ApplicationStatus {
         Self {
             observed_generation: Some(status.observed_generation),
             conditions: status
-                .conditions
+                .published_conditions()
                 .iter()
                 .map(|condition| Condition {
                     kind: condition.kind.clone(),
@@ -597,6 +648,18 @@ impl From<&barbless_domain::status::Status> for ApplicationStatus {
             deletion_step: status.deletion_step.and_then(word),
             tracking: status.tracking.as_ref().and_then(|tracking| serde_json::to_value(tracking).ok()),
             ..Self::default()
+        }
+    }
+}
+
+impl From<&RunRecord> for RecentRun {
+    fn from(record: &RunRecord) -> Self {
+        Self {
+            id: record.id.cast_signed(),
+            hook: record.hook.clone(),
+            binding: record.trigger.as_str().to_owned(),
+            result: record.end.reason().to_owned(),
+            start_time: seconds(Timestamp::from_millisecond(record.started_unix_ms.cast_signed()).unwrap_or_default()),
         }
     }
 }

@@ -60,12 +60,23 @@ fn tracking(_: &mut SchemaGenerator) -> Schema {
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
+// Grants are given by package and repository, and the release is that of one package.
+#[schemars(extend("x-kubernetes-validations" = [{
+    "rule": "self.packageName == oldSelf.packageName",
+    "fieldPath": ".packageName", "message": "the field is immutable: make another Application",
+}, {
+    "rule": "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')",
+    "fieldPath": ".packageRepositoryName", "message": "the field is immutable: change the PackageRepository, or make another Application",
+}]))]
 pub struct ApplicationSpec {
     /// Name of the package.
+    #[schemars(length(min = 1, max = 253))]
     pub package_name: String,
-    /// Version of the package.
+    /// Version of the package, with or without a leading `v`.
+    #[schemars(length(min = 1, max = 128))]
     pub package_version: String,
-    /// Repository that has the package.
+    /// Repository that has the package; `local`, the folders of the operator, if absent.
+    #[schemars(length(min = 1, max = 253))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_repository_name: Option<String>,
     /// Channel that the version was taken from; for information.
@@ -241,6 +252,28 @@ pub struct ApplicationStatus {
     /// How far a deletion has come; another process goes on there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_step: Option<String>,
+    /// How far a suspension has come that has not ended; another process goes on there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspension_step: Option<String>,
+    /// The last runs of hooks when the status changed last, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recent_runs: Vec<RecentRun>,
+}
+
+/// One run of a hook.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecentRun {
+    /// Its number, for `barbless runs` and `barbless logs`.
+    pub id: i64,
+    /// The hook.
+    pub hook: String,
+    /// Why it ran.
+    pub binding: String,
+    /// `Succeeded`, or the reason of its failure.
+    pub result: String,
+    /// When it began, RFC 3339.
+    pub start_time: String,
 }
 
 /// One condition, as `metav1.Condition`.

@@ -64,9 +64,28 @@ pub(crate) struct Discovery {
     /// One question at a time for each group version: many watches of one unserved kind ask once, and nobody waits for
     /// an answer about another group.
     asking: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    /// Everything that is served, and when that was found.
+    everything: Mutex<Option<(Instant, Vec<String>)>>,
 }
 
 impl Discovery {
+    /// Everything that is served, as `ask` finds it. That takes a request for each group version and every rendering wants
+    /// it, so the answer is believed as long as a miss is.
+    pub(crate) async fn everything(
+        &self,
+        ask: impl Future<Output = Result<Vec<String>, Error>>,
+    ) -> Result<Vec<String>, Error> {
+        let kept = || self.everything.lock().unwrap_or_else(PoisonError::into_inner);
+        let turn = self.turn("*");
+        let _asking = tokio::time::timeout(TURN, turn.lock()).await;
+        if let Some((_, served)) = kept().as_ref().filter(|(found, _)| found.elapsed() < DISCOVERY_MISS) {
+            return Ok(served.clone());
+        }
+        let served = ask.await?;
+        *kept() = Some((Instant::now(), served.clone()));
+        Ok(served)
+    }
+
     /// Looks a kind up.
     pub(crate) async fn resolve(&self, client: &kube::Client, gvk: &Gvk) -> Result<Resource, Error> {
         let api_version = gvk.api_version();
@@ -129,6 +148,7 @@ impl Discovery {
 
     /// Forgets everything: definitions of kinds were just applied.
     pub(crate) fn forget(&self) {
+        *self.everything.lock().unwrap_or_else(PoisonError::into_inner) = None;
         self.entries.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 }

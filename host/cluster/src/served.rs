@@ -27,6 +27,10 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer. A group whose own server is down is left out.
     pub async fn served_versions(&self) -> Result<Vec<String>, Error> {
+        self.discovery().everything(Box::pin(self.discover_versions())).await
+    }
+
+    async fn discover_versions(&self) -> Result<Vec<String>, Error> {
         let mut versions = BTreeSet::new();
         for (api_version, kinds) in self.served_kinds().await? {
             versions.extend(kinds.iter().map(|kind| format!("{api_version}/{}", kind.0)));

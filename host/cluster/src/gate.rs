@@ -1,0 +1,108 @@
+//! What the requests of an operator pass on their way out: a bound on how many are sent at once, the fence of its
+//! leadership, and the identity of an application.
+
+use std::sync::Arc;
+
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use kube::client::Body;
+use serde_json::json;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
+use tower::BoxError;
+
+use crate::Cluster;
+use crate::crd::GROUP;
+use crate::limits::{IN_FLIGHT, IN_FLIGHT_COUNTS};
+
+#[cfg(test)]
+mod tests;
+
+/// Until when this process may write. It closes by itself, so that a process that was frozen finds it closed when it
+/// wakes. A clone is the same fence; a new one is closed.
+#[derive(Debug, Clone, Default)]
+pub struct Fence(watch::Sender<Option<Instant>>);
+
+impl Fence {
+    /// Lets writes pass until this moment.
+    pub fn open_until(&self, moment: Instant) {
+        self.0.send_replace(Some(moment));
+    }
+
+    /// Lets no more writes pass, and breaks off those that are under way.
+    pub fn close(&self) {
+        self.0.send_replace(None);
+    }
+
+    /// Whether writes pass now.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.0.borrow().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Waits until writes do not pass.
+    pub async fn closed(&self) {
+        let mut changes = self.0.subscribe();
+        loop {
+            let Some(until) = changes.borrow_and_update().filter(|until| Instant::now() < *until) else { return };
+            // Either way it is looked at again.
+            let _ = tokio::time::timeout_at(until, changes.changed()).await;
+        }
+    }
+}
+
+impl Cluster {
+    /// A connection for the work of a leader: it writes only while the fence is open, and sends a bounded number of requests
+    /// at once. A write that does not pass fails with the reason `NotLeader`.
+    #[must_use]
+    pub fn fenced(&self, fence: &Fence) -> Self {
+        let (client, fence, seats) = (self.inner.plain.clone(), fence.clone(), Arc::new(Semaphore::new(IN_FLIGHT)));
+        let service = tower::service_fn(move |request| {
+            let (client, fence, seats) = (client.clone(), fence.clone(), Arc::clone(&seats));
+            async move {
+                let seat = seats.acquire().await?;
+                let mut answer = std::pin::pin!(through(&client, &fence, request));
+                if let Ok(answer) = tokio::time::timeout(IN_FLIGHT_COUNTS, &mut answer).await {
+                    return answer;
+                }
+                drop(seat);
+                answer.await
+            }
+        });
+        Self::new(kube::Client::new(service, self.client().default_namespace()))
+    }
+
+    /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
+    /// `Application` and Events, it still writes as itself.
+    #[must_use]
+    pub fn as_service_account(&self, namespace: &str, name: &str) -> Self {
+        let (client, user) = (self.inner.plain.clone(), format!("system:serviceaccount:{namespace}:{name}"));
+        let (own, events) = (format!("/apis/{GROUP}/"), format!("/api/v1/namespaces/{namespace}/events"));
+        let service = tower::service_fn(move |mut request: Request<Body>| {
+            let path = request.uri().path();
+            let user = (!path.starts_with(&own) && !path.starts_with(&events)).then(|| HeaderValue::from_str(&user));
+            let client = client.clone();
+            async move {
+                if let Some(user) = user {
+                    request.headers_mut().insert("impersonate-user", user?);
+                }
+                Ok::<_, BoxError>(client.send(request).await?)
+            }
+        });
+        Self::new(kube::Client::new(service, self.client().default_namespace()))
+    }
+}
+
+async fn through(client: &kube::Client, fence: &Fence, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+    let writes = request.method() != Method::GET;
+    tokio::select! {
+        biased;
+        () = fence.closed(), if writes => {
+            let status = json!({
+                "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 403,
+                "reason": "NotLeader", "message": "this process does not hold the Lease",
+            });
+            Ok(Response::builder().status(StatusCode::FORBIDDEN).body(Body::from(serde_json::to_vec(&status)?))?)
+        }
+        answer = client.send(request) => Ok(answer?),
+    }
+}
