@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use barbless_devcluster::DevCluster;
 use barbless_sandbox::{Compiler, Config, Sandbox};
+use kube::config::{KubeConfigOptions, Kubeconfig};
 use tower::ServiceBuilder;
 
 use crate::cli::{Cli, Command};
@@ -19,6 +20,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
     telemetry::start(&cli.log_level, cli.log_format)?;
     match cli.command {
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
+        Command::Operator(args) => runtime()?.block_on(crate::operator::command(&args)),
         Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
         Command::Build(args) => build_hooks(&args),
         Command::Render(args) => render::command(&args),
@@ -72,6 +74,50 @@ pub fn default_cache() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let base = set("XDG_CACHE_HOME").or_else(|| set("HOME").map(|home| home.join(".cache")))?;
     Some(base.join("barbless").join("components"))
+}
+
+/// How to reach a cluster, found as kubectl does: by this kubeconfig, that of `KUBECONFIG` or of the user, or else as the
+/// Pod that this runs in. With the cluster in words.
+///
+/// # Errors
+/// `BadKubeconfig`.
+pub(crate) async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Config, String), Report> {
+    let kubeconfig = match path {
+        Some(path) => Kubeconfig::read_from(path).map_err(|error| {
+            let report = bad_kubeconfig(&error).at(path.display().to_string());
+            if path.exists() { report } else { report.exit(Exit::NotFound) }
+        }),
+        None => Kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
+    };
+    let is_named =
+        path.is_some() || context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty());
+    let (mut config, context) = match kubeconfig {
+        Ok(kubeconfig) => {
+            let context = context.map(str::to_owned).or_else(|| kubeconfig.current_context.clone());
+            let options = KubeConfigOptions { context: context.clone(), ..KubeConfigOptions::default() };
+            let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
+            (config.map_err(|error| bad_kubeconfig(&error))?, context.unwrap_or_default())
+        }
+        Err(report) if is_named => return Err(report),
+        Err(report) => (kube::Config::incluster().map_err(|_| report)?, "in-cluster".to_owned()),
+    };
+    // A cluster asks again by itself, and knows when it did.
+    config.default_retry = false;
+    let words = format!("{context:?} at {}", config.cluster_url);
+    Ok((config, words))
+}
+
+/// A client of the cluster of [`kube_config`], and the cluster in words.
+///
+/// # Errors
+/// `BadKubeconfig`.
+pub(crate) async fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Client, String), Report> {
+    let (config, words) = kube_config(path, context).await?;
+    Ok((kube::Client::try_from(config).map_err(|error| bad_kubeconfig(&error))?, words))
+}
+
+fn bad_kubeconfig(error: &dyn std::error::Error) -> Report {
+    Report::of("BadKubeconfig", error).hint("give a kubeconfig with --kubeconfig")
 }
 
 /// A client of the API in this process.

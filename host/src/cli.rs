@@ -10,8 +10,10 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::telemetry::LogFormat;
 
 mod history;
+mod operator;
 
 pub use history::{Listing, Logs, Replay, Runs, Test};
+pub use operator::Operator;
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
@@ -38,6 +40,8 @@ pub struct Cli {
 pub enum Command {
     /// Run a package with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
+    /// Run the Applications of a cluster, until it is interrupted.
+    Operator(Box<Operator>),
     /// Build the hooks of a package: each crate in `hooks/` becomes a component `hooks/<name>.wasm`.
     Build(Build),
     /// Render the templates of a package or a Helm chart.

@@ -363,8 +363,16 @@ async fn start(
         None => format!("dev-{}-{}", std::process::id(), driver::now().0),
     };
     let metrics = Metrics::default();
-    let services =
-        Arc::new(Services { cluster: cluster.clone(), sandbox, runs, notices, metrics, owner, platform: facts });
+    let services = Arc::new(Services {
+        library: crate::driver::Library::default(),
+        cluster: cluster.clone(),
+        sandbox,
+        runs,
+        notices,
+        metrics,
+        owner,
+        platform: facts,
+    });
     let instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
     let handle = driver::start(Arc::clone(&services), instance);
     let observer = tokio::spawn(observe::observe(cluster.clone(), id.clone(), manifest.name.clone(), handle.clone()));

@@ -15,7 +15,7 @@ use barbless_domain::queue::{Moments, Ticket, Time};
 use barbless_domain::status::Status;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::metrics::Registration;
 use crate::notice::Notice;
@@ -25,6 +25,7 @@ mod health;
 mod hooks;
 pub mod instance;
 pub(crate) mod jq;
+mod library;
 mod lookup;
 mod package;
 pub(crate) mod rehearsal;
@@ -37,6 +38,7 @@ pub(crate) mod trial;
 
 pub(crate) use hooks::{hint_of, in_namespace};
 pub use instance::{Instance, Services};
+pub use library::Library;
 pub(crate) use package::{failure_of, with_hint};
 pub(crate) use release::{View, render_package};
 pub(crate) use seed::Seed;
@@ -55,7 +57,7 @@ pub struct Handle {
     state: State,
     objects: Arc<AtomicUsize>,
     stop: CancellationToken,
-    /// Cancelled when nobody writes its status any more.
+    /// Cancelled when no effect is under way and nobody writes its status any more.
     told: CancellationToken,
 }
 
@@ -65,7 +67,8 @@ impl Handle {
         self.stop.cancel();
     }
 
-    /// Waits until the loop has ended and its last status is written, or cannot be. Call [`Self::stop`] before.
+    /// Waits until the loop and its effects have ended and its last status is written, or cannot be.
+    /// Call [`Self::stop`] before.
     pub async fn ended(&self) {
         self.told.cancelled().await;
     }
@@ -121,13 +124,14 @@ impl LoopClock {
 #[must_use]
 pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
     let (events, inbox) = mpsc::channel(EVENTS);
-    let (shown, state) = State::new(App::new(instance.id.clone()));
+    let (shown, state) = State::new(App::with_intervals(instance.id.clone(), instance.intervals));
     let (status, statuses) = watch::channel(None);
     let objects = Arc::new(AtomicUsize::new(0));
     let exported = services.metrics.begin(&instance.id.to_string(), shown.clone());
     let context = Arc::new(Context { services, instance, events: events.clone(), objects: Arc::clone(&objects) });
     let told = CancellationToken::new();
-    let writer = told.clone().drop_guard();
+    let busy = Arc::new(told.clone().drop_guard());
+    let writer = Arc::clone(&busy);
     let writing = report::write_statuses(Arc::clone(&context), statuses);
     tokio::spawn(async move {
         writing.await;
@@ -142,6 +146,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
         flying: BTreeMap::new(),
         stop: stop.clone(),
         clock: LoopClock::start(),
+        busy,
         _exported: exported,
     };
     tokio::spawn(driver.run());
@@ -170,6 +175,8 @@ struct Driver {
     flying: BTreeMap<Ticket, Stop>,
     stop: CancellationToken,
     clock: LoopClock,
+    /// Held by everything that [`Handle::ended`] waits for.
+    busy: Arc<DropGuard>,
     /// Its measurements, as long as the loop goes on.
     _exported: Registration,
 }
@@ -210,13 +217,20 @@ impl Stop {
 
 impl Driver {
     async fn run(mut self) {
+        let mut platform = self.context.services.platform.clone();
+        let mut known = platform.borrow_and_update().clone();
         while !self.state.read(App::is_finished) {
             let now = self.clock.now();
             let pause = self
                 .state
                 .read(App::wake)
                 .map_or(SLEEP_MAX, |at| Duration::from_millis(at.0.saturating_sub(now.0)).min(SLEEP_MAX));
-            let event = tokio::select! {
+            let mut event = tokio::select! {
+                Ok(()) = platform.changed() => {
+                    let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
+                    self.step(Event::Requirements(package::unmet_requirements(&self.context)));
+                    if known.renders_like(&before) { Event::Tick } else { Event::PlatformChanged }
+                }
                 event = self.inbox.recv() => match event {
                     Some(event) => event,
                     None => break,
@@ -224,18 +238,18 @@ impl Driver {
                 () = self.stop.cancelled() => break,
                 () = tokio::time::sleep(pause) => Event::Tick,
             };
-            match &event {
-                Event::Answered(ticket, _) => {
+            match &mut event {
+                Event::Answered(ticket, answer) => {
                     self.flying.remove(ticket);
+                    // A change of the platform may have overtaken the answer.
+                    if let Answer::Requirements(unmet) = answer {
+                        *unmet = package::unmet_requirements(&self.context);
+                    }
                 }
                 Event::Observed(desired) => self.remember(desired).await,
                 _ => {}
             }
-            let now = self.clock.now();
-            let effects = self.state.step(|app| pipeline::step(app, event, now));
-            for effect in effects {
-                self.perform(effect);
-            }
+            self.step(event);
         }
         for stop in self.flying.values() {
             stop.now(None);
@@ -246,9 +260,17 @@ impl Driver {
         }
     }
 
+    fn step(&mut self, event: Event) {
+        let now = self.clock.now();
+        for effect in self.state.step(|app| pipeline::step(app, event, now)) {
+            self.perform(effect);
+        }
+    }
+
     /// Keeps what performers of effects need to know of the object.
     async fn remember(&self, desired: &Desired) {
         self.context.instance.data().wanted = desired.settings.clone();
+        self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
         // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
         // yet, so nobody else holds the lock.
         let is_first = self.state.read(|app| app.desired().is_none());
@@ -273,16 +295,22 @@ impl Driver {
                 let Some(ticket) = effect.ticket() else { return };
                 let stop = Stop::default();
                 self.flying.insert(ticket, stop.clone());
-                tokio::spawn(answer(Arc::clone(&self.context), effect, ticket, stop));
+                tokio::spawn(answer(Arc::clone(&self.context), effect, ticket, stop, Arc::clone(&self.busy)));
             }
         }
     }
 }
 
 /// Performs an effect and sends its answer, whatever happens.
-async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Stop) {
+async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Stop, _busy: Arc<DropGuard>) {
     let what = words(&effect);
-    let shown = !matches!(effect, Effect::RunHook { .. } | Effect::PersistDeletion { .. } | Effect::CheckDrift { .. });
+    let shown = !matches!(
+        effect,
+        Effect::RunHook { .. }
+            | Effect::PersistDeletion { .. }
+            | Effect::PersistSuspension { .. }
+            | Effect::CheckDrift { .. }
+    );
     if shown {
         context.notice(Notice::Began { what: what.clone() });
     }
@@ -323,6 +351,9 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
     fn done(result: Result<(), Failure>) -> Answer {
         result.map_or_else(Answer::Failed, |()| Answer::Done)
     }
+    // These only read, so they can be dropped at any point: a registry that hangs does not hold up a newer wish.
+    let droppable = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. });
+    let dropped = droppable.then(|| stop.token.clone());
     let work = match effect {
         Effect::Deploy { version, .. } => boxed(async move { done(package::deploy(&context, &version).await) }),
         Effect::Load { version, .. } => {
@@ -368,11 +399,17 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
         Effect::PersistDeletion { step, .. } => {
             boxed(async move { done(report::persist_deletion(&context, step).await) })
         }
+        Effect::PersistSuspension { step, .. } => {
+            boxed(async move { report::persist_suspension(&context, step).await })
+        }
         Effect::RemoveFinalizer { .. } => boxed(async move { done(report::remove_finalizer(&context).await) }),
         // The loop does these itself.
         Effect::Cancel { .. } | Effect::WriteStatus(_) => return Answer::Done,
     };
-    work.await
+    match dropped {
+        Some(token) => token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled),
+        None => work.await,
+    }
 }
 
 /// An effect in words.
@@ -396,6 +433,7 @@ fn words(effect: &Effect) -> String {
         Effect::Purge { .. } => "delete orphans".to_owned(),
         Effect::Undeploy { .. } => "forget package".to_owned(),
         Effect::PersistDeletion { step, .. } => format!("write down deletion step {}", step.as_str()),
+        Effect::PersistSuspension { .. } => "write down the step of the suspension".to_owned(),
         Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
         Effect::Cancel { .. } => "cancel".to_owned(),
         Effect::WriteStatus(_) => "write status".to_owned(),

@@ -178,6 +178,7 @@ impl Bench {
         let cluster = Cluster::new(app::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
         let services = Arc::new(Services {
+            library: crate::driver::Library::default(),
             cluster,
             sandbox: app::sandbox(app::default_cache())?,
             runs: RunLog::in_memory(),

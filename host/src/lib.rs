@@ -8,9 +8,11 @@ pub mod app;
 pub mod cli;
 pub mod dev;
 pub mod driver;
+pub mod operator;
 
 pub mod build;
 pub mod bundle;
+pub mod catalogue;
 mod devcluster;
 mod fixtures;
 mod history;

@@ -163,6 +163,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
     let notices = Notices::default();
     let mut told = notices.subscribe();
     let services = Arc::new(Services {
+        library: crate::driver::Library::default(),
         cluster: cluster.clone(),
         sandbox,
         runs: RunLog::in_memory(),

@@ -33,7 +33,8 @@ const UNWRITTEN_INPUTS: usize = 64;
 const BATCH: usize = 64;
 /// Bytes of the records of one application, as JSON text: a few of the largest records, or all of ordinary ones.
 const RING_BYTES: usize = 32 * 1024 * 1024;
-/// Bytes of the records of all applications; beyond that the oldest of all goes.
+/// Bytes of the records of all applications; beyond that the oldest of those that have most goes (within a factor of
+/// two), so that one that runs all the time does not wipe out the history of the others.
 const ALL_BYTES: usize = 256 * 1024 * 1024;
 /// Bytes of the input of one run that are kept in memory, where there is no disk.
 const MEMORY_INPUT_BYTES: usize = 256 * 1024;
@@ -120,11 +121,11 @@ pub struct Inputs {
     pub component: String,
 }
 
-/// The rings.
-#[derive(Debug)]
+/// The rings. A clone is cheap and shares them.
+#[derive(Debug, Clone)]
 pub struct RunLog {
-    state: Mutex<State>,
-    disk: Option<Writer>,
+    state: Arc<Mutex<State>>,
+    disk: Option<Arc<Writer>>,
 }
 
 /// The thread that writes. What was handed over is on disk once this is dropped.
@@ -180,6 +181,8 @@ impl Drop for Writer {
 #[derive(Debug, Default)]
 struct State {
     last_id: u64,
+    /// In place of [`ALL_BYTES`].
+    bytes_max: Option<usize>,
     bytes: usize,
     rings: BTreeMap<String, Ring>,
     /// Applications that are gone, those longest first.
@@ -241,9 +244,13 @@ impl State {
         {
             dropped.extend(self.drop_oldest_of(&application));
         }
-        while self.bytes > ALL_BYTES {
+        while self.bytes > self.bytes_max.unwrap_or(ALL_BYTES) {
             let oldest = |ring: &Ring| ring.records.front().map_or(u64::MAX, |kept| kept.record.id);
-            let Some(name) = self.rings.iter().min_by_key(|(_, ring)| oldest(ring)).map(|(name, _)| name.clone())
+            let Some(name) = self
+                .rings
+                .iter()
+                .min_by_key(|(_, ring)| (std::cmp::Reverse(ring.bytes.checked_ilog2()), oldest(ring)))
+                .map(|(name, _)| name.clone())
             else {
                 break;
             };
@@ -278,7 +285,7 @@ impl RunLog {
     /// Rings in memory only.
     #[must_use]
     pub fn in_memory() -> Self {
-        Self { state: Mutex::default(), disk: None }
+        Self { state: Arc::default(), disk: None }
     }
 
     /// Rings that outlive the process, in `runs.redb` of this folder. Records that this version cannot read are
@@ -315,11 +322,18 @@ impl RunLog {
                 state.last_id = state.last_id.max(record.id);
                 dropped.extend(state.keep(Kept { record: Arc::new(record), input: None, bytes }));
             }
-            let log = Self { state: Mutex::new(state), disk: Some(Writer::start(disk)?) };
+            let log = Self { state: Arc::new(Mutex::new(state)), disk: Some(Arc::new(Writer::start(disk)?)) };
             // An earlier process may have been too far behind to drop them.
             log.drop_on_disk(&dropped);
             Ok(log)
         })
+    }
+
+    /// The same, with the records of all applications bounded to so many bytes of JSON text.
+    #[must_use]
+    pub fn bounded(self, bytes: usize) -> Self {
+        self.state().bytes_max = Some(bytes);
+        self
     }
 
     fn state(&self) -> std::sync::MutexGuard<'_, State> {

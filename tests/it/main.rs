@@ -12,6 +12,7 @@ mod hostile;
 mod life;
 mod metrics;
 mod migration;
+mod operator;
 mod plan;
 mod release;
 mod restart;

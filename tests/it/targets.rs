@@ -34,6 +34,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ),
     ("hooks::patches::a15_conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
+    ("operator::killed::", "have a fault of their own at every write"),
     (
         "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",
         "its Job is gone a millisecond after it ended: a watch that breaks in between never shows how",

@@ -101,6 +101,7 @@ impl World {
         };
         let (platform, facts) = watch::channel(Platform::default());
         let services = Arc::new(Services {
+            library: driver::Library::default(),
             cluster: of_the_program,
             sandbox: sandbox(),
             runs,

@@ -6,15 +6,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::Cluster;
+use barbless_domain::configuration::Trust;
 use barbless_domain::declaration::Hook;
+use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::pipeline::{DeletionStep, Intervals};
 use barbless_domain::queue::Time;
 use barbless_domain::requirement::Platform;
+use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run;
 use barbless_domain::run::SnapshotState;
 use barbless_domain::snapshot::SnapshotStore;
@@ -27,18 +30,22 @@ use tokio::sync::{Semaphore, watch};
 use super::bindings::Bindings;
 use super::health::Monitor;
 use super::jq::Filters;
+use super::library::{Library, Loan};
 use super::release::Planned;
 use super::seed::Seed;
 use crate::metrics::Metrics;
 use crate::notice::Notices;
 use crate::runs::RunLog;
 
-/// What all applications of a process share.
+/// What all applications of a process share. A clone is cheap and shares all of it.
+#[derive(Clone)]
 pub struct Services {
     /// The cluster.
     pub cluster: Cluster,
     /// The sandbox.
     pub sandbox: Sandbox,
+    /// The packages in use.
+    pub library: Library,
     /// The records of runs.
     pub runs: RunLog,
     /// What happens, for people.
@@ -70,6 +77,8 @@ pub enum Grants {
     AsAsked,
     /// Just this.
     Fixed(Grant),
+    /// What the configuration of the operator says.
+    Configured(Trust),
 }
 
 impl Grants {
@@ -79,6 +88,7 @@ impl Grants {
         match self {
             Self::AsAsked => Grant::with(package.manifest.permissions.clone()),
             Self::Fixed(grant) => grant.clone(),
+            Self::Configured(trust) => trust.grant(&package.manifest.permissions),
         }
     }
 }
@@ -91,6 +101,10 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
+    /// The uid of its `Application`; without it there are no Events.
+    pub uid: Option<String>,
+    /// How long it waits.
+    pub intervals: Intervals,
     /// Helm hooks are left out.
     pub skip_helm_hooks: bool,
     /// Seed of random functions of the templates of a release that has none yet; a new one unless given.
@@ -120,6 +134,10 @@ pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
     /// `spec.settings` as they were seen last; not checked.
     pub(super) wanted: Value,
+    /// `spec.resourceRequests` as they were seen last.
+    pub(super) resource_requests: Vec<ResourceRequest>,
+    /// Effective settings and addresses of the objects in the cluster, once this process knows them.
+    pub(super) published: Option<(Arc<Value>, Vec<Endpoint>)>,
     pub(super) candidate: Option<Arc<LoadedPackage>>,
     pub(super) current: Option<Arc<LoadedPackage>>,
     pub(super) values: Option<Values>,
@@ -147,6 +165,9 @@ pub(super) struct LoadedPackage {
     pub(super) checkers: Vec<Arc<LinkedComponent>>,
     /// jq programs of its bindings.
     pub(super) filters: Filters,
+    /// Effective settings with which this version was deployed before it was loaded.
+    pub(super) deployed_settings: Option<Value>,
+    pub(super) _loan: Loan,
 }
 
 impl LoadedPackage {
@@ -171,6 +192,8 @@ impl Instance {
             id,
             bundles,
             grants,
+            uid: None,
+            intervals: Intervals::default(),
             skip_helm_hooks: false,
             known_seed: None,
             moment: None,

@@ -8,7 +8,7 @@ use barbless_domain::event::{Failure, Loaded};
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
-use barbless_domain::package::{Package, Problem};
+use barbless_domain::package::Problem;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
 use barbless_sandbox::{Verdict, World};
@@ -17,6 +17,7 @@ use serde_json::Value;
 use super::Context;
 use super::instance::{LinkedComponent, LoadedPackage};
 use super::jq::Filters;
+use super::library::{Compiled, Loan};
 use super::release::cluster_failure;
 use crate::notice::Notice;
 
@@ -53,15 +54,19 @@ pub(crate) fn with_hint(problem: &Problem) -> String {
 
 /// Reads the bundle that was fetched last; keeps it as the candidate.
 pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded, Failure> {
-    let source = context.instance.data().fetched.clone();
-    let source = source.ok_or_else(|| Failure::new("InternalError", "no bundle was fetched"))?;
-    let package = Package::load(source).map_err(|problems| failure_of(&problems))?;
-    let found = package.manifest.version.to_string();
+    let fetched = context.instance.data().fetched.take();
+    // Another attempt fetches again: the bundle may have been mended.
+    let source = match fetched {
+        Some(source) => source,
+        None => context.instance.bundles.fetch(version).await?,
+    };
+    let (compiled, loan) = context.services.library.open(&context.services.sandbox, source).await?;
+    let found = compiled.package.manifest.version.to_string();
     if found != version {
         return Err(Failure::new("VersionMismatch", format!("package.yaml: version is {found}, not {version}"))
             .hint("the version of package.yaml and spec.packageVersion must be the same"));
     }
-    let loaded = link(context, package).await?;
+    let mut loaded = link(context, compiled, loan).await?;
     // The package is good; that the API server does not answer passes.
     let history = context
         .services
@@ -70,6 +75,9 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         .await
         .map_err(|error| Failure { retry_after_ms: Some(RETRY_MS), ..cluster_failure(error) })?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
+    // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
+    let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
+    loaded.deployed_settings = comparable.map(|record| record.settings.clone());
     let facts = Loaded {
         version: found,
         hooks: loaded.hooks.iter().map(|hook| hook.declaration.clone()).collect(),
@@ -82,28 +90,22 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     Ok(facts)
 }
 
-/// Compiles, links and describes the components of a package, and asks the grant for everything that they want.
-async fn link(context: &Context, package: Package) -> Result<LoadedPackage, Failure> {
+/// Links the components of a package, and asks the grant for everything that they want.
+async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<LoadedPackage, Failure> {
+    let Compiled { package, components } = compiled;
     let grant = context.instance.grants.of(&package);
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
-    for path in &package.components {
-        let Some(bytes) = package.component(path) else { continue };
+    for (path, component) in &components {
         let at = |failure: Failure| Failure { message: format!("{path}: {}", failure.message), ..failure };
-        let component = context
-            .services
-            .sandbox
-            .load(bytes.to_vec())
-            .await
-            .map_err(|error| at(Failure::new(error.reason(), crate::report::chain(&error)).hint(error.hint())))?;
         let digest = component.digest().to_owned();
         let declared = component.hooks().to_vec();
         let checks_settings = component.has(World::CheckSettings);
         let prepared = context
             .services
             .sandbox
-            .prepare(&component, &context.instance.id, &grant)
+            .prepare(component, &context.instance.id, &grant)
             .map_err(|error| at(Failure::new(error.reason(), crate::report::chain(&error)).hint(error.hint())))?;
         let linked = Arc::new(LinkedComponent { path: path.clone(), digest, prepared });
         declarations.push(ComponentDeclarations {
@@ -129,7 +131,8 @@ async fn link(context: &Context, package: Package) -> Result<LoadedPackage, Fail
         .filter_map(|hook| Some((hook.name().to_owned(), Arc::clone(by_path.get(&hook.component)?))))
         .collect();
     let filters = Filters::read(&context.services.sandbox, &context.instance.jq, &hooks, &package.bindings).await?;
-    let loaded = LoadedPackage { package: Arc::new(package), grant, hooks, components, checkers, filters };
+    let loaded =
+        LoadedPackage { package, grant, hooks, components, checkers, filters, deployed_settings: None, _loan: loan };
     for hook in &loaded.hooks {
         for binding in hook.declaration.kubernetes() {
             // Validated just now.
@@ -224,7 +227,7 @@ fn values_of(
 /// One line for each requirement of the package in force that is not met.
 pub(super) fn unmet_requirements(context: &Context) -> Vec<String> {
     let Ok(package) = context.instance.current() else { return Vec::new() };
-    let platform = context.services.platform.borrow().clone();
+    let platform = context.services.platform.borrow().clone().seen_by(&package.package.manifest.name);
     package.package.manifest.requirements.unmet(&platform).iter().map(ToString::to_string).collect()
 }
 
@@ -234,6 +237,9 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
     // What hooks have set stays; rules that compare, compare with what was applied last.
     let compute = || {
         let data = context.instance.data();
+        if let Some(deployed) = package.deployed_settings.as_ref().filter(|_| data.applied.is_none()) {
+            barbless_domain::values::effective_settings(&package.package, &settings, Some(deployed))?;
+        }
         if let Some(waiting) = &data.unrestored {
             return restored(&package, settings.clone(), waiting);
         }

@@ -96,6 +96,7 @@ pub(crate) async fn rehearse(services: Arc<Services>, instance: Instance, desire
     let (events, _inbox) = mpsc::channel(1);
     let app = App::new(instance.id.clone());
     instance.data().wanted = desired.settings.clone();
+    instance.data().resource_requests.clone_from(&desired.resource_requests);
     let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
     let mut rehearsal = Rehearsal::default();
     let mut changed = BTreeMap::new();

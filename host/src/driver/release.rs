@@ -5,16 +5,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{AfterRemoval, Change, DeployError, NewRevision, Progress, Record, RecordError, ReleaseOptions};
+use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Event, Failure, Released, Rendered};
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::limits;
 use barbless_domain::queue::Time;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     self, Plan, PlanInput, Readiness, ReleaseAction, ReleaseStatus, RemovalInput, conflict, history,
 };
+use barbless_domain::requirement::Platform;
 use barbless_domain::values::{self, Patches};
+use barbless_domain::{limits, resources};
 use barbless_health::readiness;
 use barbless_template as template;
 use jiff::Timestamp;
@@ -136,6 +138,10 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
     if unchanged {
         // These documents make just the objects that are there: they count as applied.
         data.applied = data.values.as_ref().map(|values| values.computed().clone());
+        data.published = data
+            .applied
+            .as_ref()
+            .map(|it| (Arc::clone(&it.settings), endpoints(planned.plan.objects().map(|it| &it.object))));
     }
     data.planned = Some(Arc::new(planned));
     Ok(rendered)
@@ -197,6 +203,7 @@ async fn rendered_objects(
         revision: record.map_or(1, |record| i64::from(record.revision) + 1),
         is_install: action == ReleaseAction::Install,
         kube_version,
+        platform: context.services.platform.borrow().clone(),
         api_versions: versions.into_iter().collect(),
         now: context.instance.now(),
         seed,
@@ -210,8 +217,12 @@ async fn rendered_objects(
         context.notice(Notice::Progress { text: format!("templates: {warning}") });
     }
     let one = |manifest: template::Manifest| release::Rendered { object: manifest.object, source: manifest.source };
+    let mut objects: Vec<_> = rendered.manifests.into_iter().map(one).collect();
+    for warning in resources::overlay(&context.instance.data().resource_requests, &mut objects) {
+        tracing::warn!(application = %id, "{warning}");
+    }
     Ok(Made {
-        objects: rendered.manifests.into_iter().map(one).collect(),
+        objects,
         definitions: rendered.crds.into_iter().map(one).collect(),
         notes: rendered.notes.unwrap_or_default(),
     })
@@ -234,6 +245,8 @@ pub(crate) struct View {
     pub(crate) is_install: bool,
     /// Version of Kubernetes.
     pub(crate) kube_version: String,
+    /// The platform.
+    pub(crate) platform: Platform,
     /// What the cluster serves: `v1`, `apps/v1`, `apps/v1/Deployment`; empty without a cluster.
     pub(crate) api_versions: BTreeSet<String>,
     /// The moment that templates see.
@@ -261,7 +274,7 @@ pub(crate) fn render_package(
             "Settings": view.settings,
         }),
     );
-    roots.insert("Platform".to_owned(), json!({"discovery": {"kubernetesVersion": view.kube_version}}));
+    roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
     let begun = Instant::now();
     let late = || begun.elapsed() >= RENDER_DEADLINE;
     let first = template::Input::first(&files, &format!("{}.{}", view.namespace, view.name), &view.namespace);
@@ -428,9 +441,17 @@ async fn roll_back_to(
     decisions: Decisions<'_>,
     token: &CancellationToken,
 ) -> Result<(), Stopped> {
-    let package = context.instance.current()?;
     let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
         return Err(Failure::new("NoSuchRevision", format!("there is no revision {revision} any more")).into());
+    };
+    // A process that finds a request for a rollback when it starts has no package in force yet.
+    let (grant, patches) = match context.instance.current() {
+        Ok(package) => (package.grant.clone(), patches(context)),
+        Err(_) => {
+            let source = context.instance.bundles.fetch(&target.package.1).await?;
+            let (compiled, _) = context.services.library.open(&context.services.sandbox, source).await?;
+            (context.instance.grants.of(&compiled.package), last.patches.clone())
+        }
     };
     let previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
     let input = PlanInput {
@@ -444,7 +465,7 @@ async fn roll_back_to(
         skip_hooks: false,
     };
     // The record is a Secret that others may have written: what it asks for is granted, or it is not applied.
-    let plan = Arc::new(plan(context, &package.grant, input).await?);
+    let plan = Arc::new(plan(context, &grant, input).await?);
     let revision = NewRevision {
         plan: &plan,
         action: history::Action::Rollback,
@@ -458,7 +479,7 @@ async fn roll_back_to(
         set_aside: Some(last.set_aside.as_deref().unwrap_or(&last.digest)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
-        patches: &patches(context),
+        patches: &patches,
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
@@ -476,10 +497,12 @@ async fn deploy(
     let rules = conflict::read(decisions.field_conflicts)?;
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
+    let settings = Arc::new(revision.settings.clone());
     let result = context.services.cluster.deploy(&context.instance.id, revision, &options).await;
     drop(options);
     told.await;
     result?;
+    context.instance.data().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
     health::watch(context, plan);
     context.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(())

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::event::Failure;
-use barbless_domain::limits::TRACKING_INTERVAL;
+use barbless_cluster::EventType;
+use barbless_cluster::crd::Url;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::status::Status;
+use barbless_domain::status::{Milestone, Status};
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -20,6 +22,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 /// Writes the newest status, again and again until the API server has it. Ends with the application.
 pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::Receiver<Option<Status>>) {
     let mut pause = PAUSE.0;
+    let mut announced = None;
     let mut written: Option<(Status, tokio::time::Instant)> = None;
     loop {
         if statuses.changed().await.is_err() {
@@ -36,6 +39,8 @@ pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::R
             }
             match context.services.cluster.write_status(&context.instance.id, shown, Timestamp::now()).await {
                 Ok(_) => {
+                    drop(step);
+                    announce(&context, &status, &mut announced).await;
                     pause = PAUSE.0;
                     written = Some((status, tokio::time::Instant::now()));
                     break;
@@ -77,14 +82,36 @@ async fn newest(
 
 fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationStatus {
     let mut shown = barbless_cluster::ApplicationStatus::from(status);
-    // What was last applied is the settings that were in force when the objects were. A process that found everything
-    // applied already has those that it checked.
-    if status.current_version.is_some() {
-        let applied = context.instance.data().applied.as_ref().map(|applied| Arc::clone(&applied.settings));
-        let settings = applied.unwrap_or_else(|| context.instance.documents().1);
+    if let Some((settings, endpoints)) =
+        context.instance.data().published.clone().filter(|_| status.current_version.is_some())
+    {
         shown.last_applied_configuration = Some(Value::clone(&settings));
+        shown.urls = endpoints.into_iter().map(|it| Url { url: it.url, description: it.description }).collect();
     }
+    // They go along with other news: a hook that runs every second must not cost a write every second.
+    let runs = context.services.runs.of(&context.instance.id.to_string());
+    shown.recent_runs =
+        runs.iter().skip(runs.len().saturating_sub(RECENT_RUNS)).map(|run| run.as_ref().into()).collect();
     shown
+}
+
+/// Writes the Event of a status, unless it is the one that was written last.
+async fn announce(context: &Context, status: &Status, last: &mut Option<Milestone>) {
+    let Some(uid) = &context.instance.uid else { return };
+    let Some(milestone) = status.milestone().filter(|it| Some(it) != last.as_ref()) else { return };
+    let Milestone { warning, reason, message } = last.insert(milestone);
+    let kind = if *warning { EventType::Warning } else { EventType::Normal };
+    context.services.cluster.event(&context.instance.id, uid, kind, reason, message, Timestamp::now()).await;
+}
+
+/// Writes down the step of a suspension that is about to begin.
+pub(super) async fn persist_suspension(context: &Context, step: Option<DeletionStep>) -> Answer {
+    // The two writers of the status take turns rather than race.
+    let _turn = context.instance.deletion_step.lock().await;
+    match context.services.cluster.persist_suspension_step(&context.instance.id, step).await {
+        Ok(()) => Answer::Persisted(step),
+        Err(error) => Answer::Failed(cluster_failure(error)),
+    }
 }
 
 /// Writes down the step that is about to begin.

@@ -8,7 +8,6 @@ use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::event::Desired;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::conflict::Rule;
-use kube::config::{KubeConfigOptions, Kubeconfig};
 use serde_json::Value;
 
 use crate::app;
@@ -70,22 +69,7 @@ pub(super) async fn open(
 }
 
 async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground, Report> {
-    let bad =
-        |error: &dyn std::error::Error| Report::of("BadKubeconfig", error).hint("give a kubeconfig with --kubeconfig");
-    let kubeconfig = match &args.kubeconfig {
-        Some(path) => Kubeconfig::read_from(path).map_err(|error| {
-            let report = bad(&error).at(path.display().to_string());
-            if path.exists() { report } else { report.exit(Exit::NotFound) }
-        })?,
-        None => Kubeconfig::read().map_err(|error| bad(&error))?,
-    };
-    let options = KubeConfigOptions { context: args.context.clone(), ..KubeConfigOptions::default() };
-    let context = args.context.clone().or_else(|| kubeconfig.current_context.clone()).unwrap_or_default();
-    let mut config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.map_err(|error| bad(&error))?;
-    let words = format!("{context:?} at {}", config.cluster_url);
-    // A cluster asks again by itself, and knows when it did.
-    config.default_retry = false;
-    let client = kube::Client::try_from(config).map_err(|error| bad(&error))?;
+    let (client, words) = app::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let cluster = Cluster::new(barbless_cluster::harmless(client.clone()));
     let said = said(&cluster, id).await?;
     // The settings of dev.yaml are those of an author; here the operator has the word.

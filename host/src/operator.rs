@@ -1,0 +1,195 @@
+//! `barbless operator`: many applications of many packages on a cluster.
+//!
+//! Every replica watches Applications, its configuration and the version of the cluster. The one that holds the Lease also
+//! runs a loop for each application ([`Fleet`]). A process leads once: when it loses the Lease, it ends.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::{Cluster, Fence};
+use barbless_sandbox::Sandbox;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::catalogue::Catalogue;
+use crate::driver::{Library, Services};
+use crate::metrics::Metrics;
+use crate::notice::Notices;
+use crate::report::{Exit, Report};
+use crate::runs::RunLog;
+use crate::{app, cli};
+
+mod config;
+mod election;
+mod fleet;
+mod supervisor;
+mod surroundings;
+
+pub use config::Config;
+use election::Election;
+pub use election::LEASE;
+pub use fleet::Fleet;
+
+/// How long applications get to finish what they are writing. Kubernetes gives a Pod 30 seconds.
+const SHUTDOWN: Duration = Duration::from_secs(20);
+
+/// What all parts of an operator work with, in every replica.
+#[derive(Debug)]
+pub struct Shared {
+    /// What it was started with.
+    pub config: Config,
+    /// The cluster, for what every replica may do.
+    pub cluster: Cluster,
+    /// What applications share. Their cluster takes writes only from the leader.
+    pub services: Arc<Services>,
+    /// Where packages come from.
+    pub catalogue: Catalogue,
+    /// The applications.
+    pub fleet: Fleet,
+    fence: Fence,
+}
+
+impl Shared {
+    /// Whether this process holds the Lease.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.fence.is_open()
+    }
+
+    /// Whether it knows all Applications, and so could take over.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.fleet.is_synced()
+    }
+}
+
+/// An operator that watches and does not lead yet.
+#[derive(Debug)]
+pub struct Operator {
+    shared: Arc<Shared>,
+    /// None of them ends; they go with the operator.
+    tasks: JoinSet<()>,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// A report for the user.
+pub async fn command(args: &cli::Operator) -> Result<Exit, Report> {
+    allow_many_connections();
+    let (client, _) = app::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
+    let config = Config::new(args, client.default_namespace())?;
+    let sandbox = app::sandbox(config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(app::default_cache))?;
+    let mut interrupted = std::pin::pin!(crate::dev::interrupted());
+    let operator = tokio::select! {
+        biased;
+        () = &mut interrupted => return Ok(Exit::Ok),
+        operator = Box::pin(Operator::start(client, sandbox, config)) => operator?,
+    };
+    Box::pin(operator.run(interrupted)).await.map(|()| Exit::Ok)
+}
+
+/// Each watch is a connection, and the usual soft limit of 1,024 files is reached with a few hundred applications.
+fn allow_many_connections() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::warn!(%error, "the limit of open files stays as it is");
+    }
+}
+
+impl Operator {
+    /// Checks that it can work, and begins to watch.
+    ///
+    /// # Errors
+    /// If its configuration is not valid, its data folder is not usable, or the cluster does not answer or has no
+    /// Applications.
+    pub async fn start(client: kube::Client, sandbox: Sandbox, config: Config) -> Result<Self, Report> {
+        let cluster = Cluster::new(client);
+        let fleet = Fleet::new(surroundings::first(&cluster, &config).await?);
+        let runs = match &config.data_dir {
+            Some(dir) => RunLog::open(dir).map_err(|error| {
+                Report::of("DataDirUnusable", &error).hint("give each operator a --data-dir of its own")
+            })?,
+            None => RunLog::in_memory(),
+        };
+        let fence = Fence::default();
+        let services = Arc::new(Services {
+            cluster: cluster.fenced(&fence),
+            sandbox,
+            library: Library::default(),
+            runs: runs.bounded(config.run_records_bytes),
+            notices: Notices::default(),
+            metrics: Metrics::default(),
+            // Leaders write one after the other, so each goes on at once with a release that the one before had begun.
+            owner: format!("holder of Lease {}/{LEASE}", config.namespace),
+            // Each application gets that of its namespace.
+            platform: tokio::sync::watch::Sender::default().subscribe(),
+        });
+        let bundles = config.data_dir.as_ref().map(|dir| dir.join("bundles"));
+        let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
+        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, fence });
+        let mut tasks = JoinSet::new();
+        tasks.spawn(fleet::watch_applications(Arc::clone(&shared)));
+        tasks.spawn(surroundings::follow_file(Arc::clone(&shared)));
+        tasks.spawn(surroundings::follow_version(Arc::clone(&shared)));
+        Ok(Self { shared, tasks })
+    }
+
+    /// What its parts work with.
+    #[must_use]
+    pub fn shared(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+
+    /// Waits for the Lease and works until `shutdown`. Then applications finish what they are writing, and the Lease is given
+    /// up.
+    ///
+    /// # Errors
+    /// `LeaseLost`; nothing is written after that. `LeaseUnusable` if it can never be had.
+    pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
+        let shared = Arc::clone(&self.shared);
+        let election = Election::new(&shared);
+        let broken = || Report::new("InternalError", "a task of the operator ended: this is a bug of the host");
+        let mut shutdown = std::pin::pin!(shutdown);
+        tokio::select! {
+            won = election.win() => won?,
+            () = &mut shutdown => return Ok(()),
+            _ = self.tasks.join_next() => return Err(broken()),
+        }
+        self.tasks.spawn({
+            let shared = Arc::clone(&shared);
+            async move {
+                Box::pin(shared.catalogue.run(shared.services.cluster.clone(), shared.config.watch_namespace.clone()))
+                    .await
+            }
+        });
+        let stop = CancellationToken::new();
+        let _stop_with_this = stop.drop_guard_ref();
+        let out_of_time = async {
+            shutdown.await;
+            tracing::info!("shutting down");
+            stop.cancel();
+            tokio::time::sleep(SHUTDOWN).await;
+            tracing::warn!("not every application has finished; the next leader goes on with them");
+        };
+        let outcome = tokio::select! {
+            lost = election.keep() => Err(lost),
+            _ = self.tasks.join_next() => Err(broken()),
+            () = out_of_time => Ok(false),
+            () = fleet::lead(&shared, &stop) => Ok(true),
+        };
+        shared.fence.close();
+        // Unless all have finished, writes may be on their way: the Lease runs out by itself then.
+        if outcome? {
+            election.resign().await;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Operator {
+    fn drop(&mut self) {
+        self.shared.fence.close();
+    }
+}

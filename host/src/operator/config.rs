@@ -1,0 +1,75 @@
+//! What the arguments of the operator mean.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use barbless_domain::election::Timing;
+use barbless_domain::pipeline::Intervals;
+use barbless_domain::queue::Backoff;
+
+use crate::cli;
+use crate::report::{Exit, Report};
+
+/// What an operator is started with.
+#[derive(Debug, Clone)]
+pub struct Config {
+    /// Its own namespace.
+    pub namespace: String,
+    /// Its name in the Lease.
+    pub identity: String,
+    /// Random: tells it from another process of the same name.
+    pub process: String,
+    /// What it writes on the Lease while it holds it.
+    pub lease_annotations: BTreeMap<String, String>,
+    /// The intervals of the election.
+    pub timing: Timing,
+    /// The namespace of its Applications; all if absent.
+    pub watch_namespace: Option<String>,
+    /// The file with platform and grants.
+    pub file: Option<PathBuf>,
+    /// Folders of packages.
+    pub packages: Vec<PathBuf>,
+    /// Where bundles, compiled components and run records are kept.
+    pub data_dir: Option<PathBuf>,
+    /// It applies the custom resource definitions.
+    pub install_crds: bool,
+    /// How long applications wait.
+    pub intervals: Intervals,
+    /// Bytes of all run records.
+    pub run_records_bytes: usize,
+}
+
+impl Config {
+    /// The meaning of the arguments, for a client of this namespace.
+    ///
+    /// # Errors
+    /// If a folder of packages is not there.
+    pub fn new(args: &cli::Operator, default_namespace: &str) -> Result<Self, Report> {
+        if let Some(folder) = args.packages.iter().find(|folder| !folder.is_dir()) {
+            return Err(Report::new("PackageNotFound", "there is no such folder")
+                .at(folder.display().to_string())
+                .hint("give --packages a folder of packages")
+                .exit(Exit::NotFound));
+        }
+        let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;
+        let process = format!("{process:016x}");
+        Ok(Self {
+            namespace: args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned()),
+            identity: args.identity.clone().unwrap_or_else(|| format!("barbless-{process}")),
+            process,
+            lease_annotations: BTreeMap::new(),
+            timing: Timing { lease: args.lease_duration },
+            watch_namespace: args.watch_namespace.clone(),
+            file: args.config.clone(),
+            packages: args.packages.clone(),
+            data_dir: args.data_dir.clone(),
+            install_crds: args.install_crds,
+            intervals: Intervals {
+                lifecycle: Backoff { first: args.retry_first, cap: args.retry_max },
+                hooks: Backoff { first: args.retry_first, cap: args.hook_retry_max },
+                restoration: args.restoration_interval,
+            },
+            run_records_bytes: usize::from(args.run_records_mib) << 20,
+        })
+    }
+}

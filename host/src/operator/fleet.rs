@@ -1,0 +1,262 @@
+//! All Applications as they were seen last, and the platform of each namespace.
+//!
+//! The one lock is held for changes of maps only. What is seen goes to the supervisor of its application through a slot
+//! in which the newest wins, so the watch waits for no application.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
+use barbless_domain::configuration::Configuration;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::requirement::{Platform, parse_version};
+use futures::StreamExt as _;
+use tokio::sync::{Notify, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::Shared;
+use super::supervisor::{STARTING, Supervisor};
+use crate::driver::Handle;
+
+/// What is known under one name.
+#[derive(Debug, Clone)]
+pub(super) enum Sighting {
+    Valid(Arc<SeenApplication>),
+    Malformed(MalformedApplication),
+    Gone,
+}
+
+impl Sighting {
+    fn valid(&self) -> Option<Arc<SeenApplication>> {
+        if let Self::Valid(seen) = self { Some(Arc::clone(seen)) } else { None }
+    }
+
+    /// The version with which it meets the requirements of others.
+    fn provides(&self) -> Option<&str> {
+        let Self::Valid(seen) = self else { return None };
+        let recorded = &seen.desired.recorded;
+        recorded.version.as_deref().filter(|_| recorded.installed && !seen.desired.deleting)
+    }
+}
+
+/// The applications of an operator.
+#[derive(Debug)]
+pub struct Fleet {
+    namespaces: Mutex<BTreeMap<String, Namespace>>,
+    configuration: watch::Sender<Configuration>,
+    /// Cancelled when the first list is complete.
+    synced: CancellationToken,
+    /// There may be a member without a supervisor.
+    arrivals: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Namespace {
+    platform: watch::Sender<Platform>,
+    members: BTreeMap<String, Member>,
+}
+
+#[derive(Debug)]
+struct Member {
+    sighting: watch::Sender<Sighting>,
+    /// It stays, also when it is gone, until its supervisor has left: a name never has two.
+    supervised: bool,
+    handle: Option<(ApplicationId, Handle)>,
+}
+
+impl Namespace {
+    fn refresh(&self, base: &Platform) {
+        let sightings = self.members.values().map(|member| member.sighting.borrow().clone());
+        let mut providers: Vec<_> =
+            sightings.filter_map(|it| Some((it.valid()?, parse_version(it.provides()?).ok()?))).collect();
+        // Of several applications of a package the oldest counts: trying out another version suspends nobody.
+        providers.sort_by_key(|(seen, _)| seen.application.metadata.creation_timestamp.clone());
+        let applications =
+            providers.into_iter().rev().map(|(seen, version)| (seen.application.spec.package_name.clone(), version));
+        let platform = Platform { applications: applications.collect(), ..base.clone() };
+        self.platform.send_if_modified(|known| std::mem::replace(known, platform) != *known);
+    }
+}
+
+impl Fleet {
+    pub(super) fn new(configuration: Configuration) -> Self {
+        let (namespaces, synced, arrivals) = Default::default();
+        Self { namespaces, configuration: watch::Sender::new(configuration), synced, arrivals }
+    }
+
+    /// The loop of an application; only the leader has any.
+    #[must_use]
+    pub fn get(&self, id: &ApplicationId) -> Option<Handle> {
+        Some(self.locked().get(id.namespace())?.members.get(id.name())?.handle.clone()?.1)
+    }
+
+    /// All loops, by namespace and name.
+    #[must_use]
+    pub fn handles(&self) -> Vec<(ApplicationId, Handle)> {
+        self.locked().values().flat_map(|it| it.members.values()).filter_map(|it| it.handle.clone()).collect()
+    }
+
+    /// The Applications of a namespace, or of all, as they were seen last.
+    #[must_use]
+    pub fn seen(&self, namespace: Option<&str>) -> Vec<SeenApplication> {
+        let namespaces = self.locked();
+        let chosen = namespaces.iter().filter(|(name, _)| namespace.is_none_or(|wanted| wanted == *name));
+        let all: Vec<_> =
+            chosen.flat_map(|(_, it)| it.members.values()).filter_map(|it| it.sighting.borrow().valid()).collect();
+        drop(namespaces);
+        all.into_iter().map(Arc::unwrap_or_clone).collect()
+    }
+
+    /// The platform in the namespace of an application, which need not exist. Requirements are checked against
+    /// [`Platform::seen_by`] its package.
+    #[must_use]
+    pub fn platform_for(&self, id: &ApplicationId) -> Platform {
+        match self.locked().get(id.namespace()) {
+            Some(namespace) => namespace.platform.borrow().clone(),
+            None => self.configuration.borrow().platform.clone(),
+        }
+    }
+
+    /// The configuration in force, and its changes.
+    #[must_use]
+    pub fn configuration(&self) -> watch::Receiver<Configuration> {
+        self.configuration.subscribe()
+    }
+
+    pub(super) fn configure(&self, change: impl FnOnce(&mut Configuration)) {
+        let namespaces = self.locked();
+        let mut configuration = self.configuration.borrow().clone();
+        change(&mut configuration);
+        if configuration != *self.configuration.borrow() {
+            namespaces.values().for_each(|namespace| namespace.refresh(&configuration.platform));
+            self.configuration.send_replace(configuration);
+            drop(namespaces);
+            tracing::info!("the platform or the grants changed");
+        }
+    }
+
+    pub(super) fn is_synced(&self) -> bool {
+        self.synced.is_cancelled()
+    }
+
+    pub(super) async fn synced(&self) {
+        self.synced.cancelled().await;
+    }
+
+    pub(super) fn set_handle(&self, id: &ApplicationId, handle: Option<Handle>) {
+        if let Some(member) = self.locked().get_mut(id.namespace()).and_then(|it| it.members.get_mut(id.name())) {
+            member.handle = handle.map(|handle| (id.clone(), handle));
+        }
+    }
+
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<String, Namespace>> {
+        // Each change of a map is one call, so a panic elsewhere leaves them whole.
+        self.namespaces.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes sightings in. Platforms change once, after all of them: half of a list would lack providers.
+    fn note(&self, sightings: impl IntoIterator<Item = (Key, Sighting)>) {
+        let mut namespaces = self.locked();
+        let mut changed = BTreeSet::new();
+        for (key, sighting) in sightings {
+            let members = &mut namespaces.entry(key.0.clone()).or_default().members;
+            let is_first = members.is_empty();
+            let member = members.entry(key.1.clone()).or_insert_with(|| {
+                self.arrivals.notify_one();
+                Member { sighting: watch::Sender::new(Sighting::Gone), supervised: false, handle: None }
+            });
+            if member.sighting.send_replace(sighting.clone()).provides() != sighting.provides() || is_first {
+                changed.insert(key.0.clone());
+            }
+            if !member.supervised {
+                forget_if_gone(&mut namespaces, &key);
+            }
+        }
+        let base = &self.configuration.borrow().platform;
+        changed.iter().filter_map(|name| namespaces.get(name)).for_each(|namespace| namespace.refresh(base));
+    }
+
+    fn keys(&self) -> Vec<Key> {
+        let namespaces = self.locked();
+        namespaces
+            .iter()
+            .flat_map(|(namespace, it)| it.members.keys().map(|name| (namespace.clone(), name.clone())))
+            .collect()
+    }
+}
+
+/// Namespace and name; those of a malformed Application are no [`ApplicationId`].
+type Key = (String, String);
+
+/// Says whether there is no such member any more.
+fn forget_if_gone(namespaces: &mut BTreeMap<String, Namespace>, (namespace, name): &Key) -> bool {
+    let Some(members) = namespaces.get_mut(namespace).map(|it| &mut it.members) else { return true };
+    let gone = members.get(name).is_none_or(|member| matches!(*member.sighting.borrow(), Sighting::Gone));
+    if gone && members.remove(name).is_some() && members.is_empty() {
+        namespaces.remove(namespace);
+    }
+    gone
+}
+
+/// Keeps the fleet up to date. Never ends.
+pub(super) async fn watch_applications(shared: Arc<Shared>) {
+    let fleet = &shared.fleet;
+    let valid = |mut seen: SeenApplication| {
+        // It is the largest part of the object, and only written by us.
+        if let Some(status) = &mut Arc::make_mut(&mut seen.application).status {
+            status.tracking = None;
+        }
+        ((seen.id.namespace().to_owned(), seen.id.name().to_owned()), Sighting::Valid(Arc::new(seen)))
+    };
+    let bad = |bad: MalformedApplication| ((bad.namespace.clone(), bad.name.clone()), Sighting::Malformed(bad));
+    let mut events = shared.cluster.watch_applications(shared.config.watch_namespace.clone()).boxed();
+    while let Some(event) = events.next().await {
+        match event {
+            ApplicationEvent::Synced { applications, malformed } => {
+                let mut all: BTreeMap<Key, Sighting> =
+                    fleet.keys().into_iter().map(|key| (key, Sighting::Gone)).collect();
+                all.extend(applications.into_iter().map(valid).chain(malformed.into_iter().map(bad)));
+                fleet.note(all);
+                fleet.synced.cancel();
+            }
+            ApplicationEvent::Applied(seen) => fleet.note([valid(*seen)]),
+            ApplicationEvent::Malformed(malformed) => fleet.note([bad(malformed)]),
+            ApplicationEvent::Deleted { namespace, name } => fleet.note([((namespace, name), Sighting::Gone)]),
+            ApplicationEvent::Failed { reason, message } => {
+                tracing::warn!(reason, error = message, "watching Applications")
+            }
+        }
+    }
+}
+
+/// Gives each application a supervisor until it is told to stop; ends when they have.
+pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
+    let fleet = &shared.fleet;
+    shared.services.runs.retire_all_but(&fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect());
+    let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
+    while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {
+        for (namespace, Namespace { platform, members }) in fleet.locked().iter_mut() {
+            for (name, member) in members.iter_mut().filter(|(_, member)| !member.supervised) {
+                member.supervised = true;
+                let key = (namespace.clone(), name.clone());
+                let mut supervisor = Supervisor {
+                    shared: Arc::clone(shared),
+                    sightings: member.sighting.subscribe(),
+                    platform: platform.subscribe(),
+                    starting: Arc::clone(&starting),
+                    stop: stop.clone(),
+                };
+                supervisors.spawn(async move {
+                    while !supervisor.stop.is_cancelled()
+                        && !forget_if_gone(&mut supervisor.shared.fleet.locked(), &key)
+                    {
+                        supervisor.attend().await;
+                    }
+                });
+            }
+        }
+    }
+    supervisors.close();
+    supervisors.wait().await;
+}

@@ -1,0 +1,97 @@
+//! What applications depend on beside their own object: the configuration file and the version of the cluster.
+//!
+//! A requirement that is lost uninstalls an application. So nothing starts before both are known, and what cannot be read
+//! later stays as it was.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::{Cluster, Error, crd};
+use barbless_domain::configuration::Configuration;
+use barbless_domain::identity::Gvk;
+use barbless_domain::requirement::Platform;
+
+use super::{Config, Shared};
+use crate::report::{Exit, Report};
+
+/// Between two looks at the file. A mounted ConfigMap is exchanged by a link, of which the file system tells nothing.
+const FILE_INTERVAL: Duration = Duration::from_millis(500);
+/// Bytes of the file: what a ConfigMap holds.
+const FILE_BYTES: u64 = 1 << 20;
+/// Between two questions for the version, which cannot be watched.
+const VERSION_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The configuration with the version of the cluster, once the cluster is fit for an operator.
+pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configuration, Report> {
+    let mut configuration = match &config.file {
+        Some(path) => parse(path, &read(path.clone()).await?)?,
+        None => Configuration::default(),
+    };
+    configuration.platform.kubernetes_version = served(cluster).await?.kubernetes_version;
+    if config.install_crds {
+        cluster.establish_crds().await.map_err(|error| Report::new(error.reason(), error.chain()))?;
+    }
+    let applications =
+        Gvk { group: crd::GROUP.to_owned(), version: crd::VERSION.to_owned(), kind: "Application".to_owned() };
+    match cluster.resolve(&applications).await {
+        Ok(_) => Ok(configuration),
+        Err(error @ Error::KindNotServed { .. }) => Err(Report::new(error.reason(), error.chain())
+            .hint("run `barbless crds | kubectl apply --server-side -f -`, or give --install-crds")
+            .exit(Exit::NotFound)),
+        Err(error) => Err(Report::new(error.reason(), error.chain())),
+    }
+}
+
+/// What the cluster says of itself.
+async fn served(cluster: &Cluster) -> Result<Platform, Report> {
+    let text = cluster.version().await.map_err(|error| {
+        Report::new(error.reason(), error.chain()).hint("does `kubectl version` work with this kubeconfig?")
+    })?;
+    let version = Platform::parse_server_version(&text).map_err(|bad| Report::new("BadServerVersion", bad.why))?;
+    Ok(Platform { kubernetes_version: Some(version), ..Platform::default() })
+}
+
+async fn read(path: PathBuf) -> Result<Vec<u8>, Report> {
+    let place = path.display().to_string();
+    let bytes = tokio::task::spawn_blocking(move || crate::bundle::read_bounded(&path, FILE_BYTES)).await;
+    bytes.unwrap_or_else(|error| Err(Report::of("InternalError", &error))).map_err(|report| report.at(place))
+}
+
+fn parse(path: &Path, bytes: &[u8]) -> Result<Configuration, Report> {
+    Configuration::parse(&path.display().to_string(), &String::from_utf8_lossy(bytes))
+        .map_err(|problems| Report::from(crate::driver::failure_of(&problems)).exit(Exit::Usage))
+}
+
+/// Puts each valid state of the file into force. Never ends.
+pub(super) async fn follow_file(shared: Arc<Shared>) {
+    let Some(path) = &shared.config.file else { return std::future::pending().await };
+    let (mut seen, mut judged) = (None, None);
+    loop {
+        tokio::time::sleep(FILE_INTERVAL).await;
+        let now = read(path.clone()).await;
+        // The first half of a file that is being written may be valid, too: it counts when it was the same twice.
+        if seen.replace(now.clone()) != seen || seen == judged {
+            continue;
+        }
+        judged.clone_from(&seen);
+        match now.and_then(|bytes| parse(path, &bytes)) {
+            Ok(mut new) => shared.fleet.configure(|old| {
+                new.platform.kubernetes_version = old.platform.kubernetes_version.take();
+                *old = new;
+            }),
+            Err(report) => tracing::error!(error = %report, "the configuration stays as it was"),
+        }
+    }
+}
+
+/// Puts each version of the cluster into force. Never ends.
+pub(super) async fn follow_version(shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(VERSION_INTERVAL.min(shared.config.intervals.restoration)).await;
+        match served(&shared.cluster).await {
+            Ok(now) => shared.fleet.configure(|it| it.platform.kubernetes_version = now.kubernetes_version),
+            Err(report) => tracing::warn!(error = %report, "the version of the cluster stays as it was"),
+        }
+    }
+}

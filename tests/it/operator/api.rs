@@ -1,0 +1,41 @@
+//! What the definitions refuse without any webhook, and what the program refuses before it starts.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_package_and_the_repository_of_an_application_never_change() {
+    let stage = Stage::new().await;
+    stage.install("web", "shop", json!({})).await;
+    for (field, value, why) in [
+        ("packageName", "blog", "immutable"),
+        ("packageRepositoryName", "theirs", "immutable"),
+        ("packageVersion", "", "at least 1"),
+    ] {
+        let refusal =
+            stage.cluster.patch_application(&stage.id("web"), &json!({field: value})).await.unwrap_err().chain();
+        assert!(refusal.contains(field) && refusal.contains(why), "{refusal}");
+    }
+    stage.change("web", json!({"packageRepositoryName": "local", "packageVersion": "2.0.0"})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_an_operator_cannot_work_with_is_told_with_what_to_do() {
+    let stage = Stage::new().await;
+    let _serving = stage.serve(stage.api.router()).await;
+    std::fs::write(stage.path("bad.yaml"), "kind: OperatorConfiguration\ngrants:\n- package: [a]\n").unwrap();
+    let bad = format!("--config={}", stage.path("bad.yaml").display());
+    for (flag, code, told) in [
+        (bad.as_str(), 2, "bad.yaml:3:"),
+        ("--packages=/no/such/folder", 5, "help: give --packages"),
+        ("--kubeconfig=/no/such/file", 5, "error[BadKubeconfig]"),
+        ("--lease-duration=0s", 2, "from 1s"),
+        ("--namespace=no-such-namespace", 1, "--namespace must exist"),
+    ] {
+        let ended = tokio::time::timeout(PATIENCE, stage.program().args(stage.arguments(&[flag])).output())
+            .await
+            .unwrap()
+            .unwrap();
+        let said = String::from_utf8_lossy(&ended.stderr);
+        assert!(ended.status.code() == Some(code) && said.contains(told), "{flag}: {}: {said}", ended.status);
+    }
+}

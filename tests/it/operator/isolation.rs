@@ -1,0 +1,45 @@
+//! Applications that go wrong in every way, beside those that do not.
+
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+
+use super::*;
+
+/// An API that accepts some requests, chosen by path and query, and never answers them.
+pub(super) fn hanging(
+    router: axum::Router,
+    hangs: impl Fn(&str) -> bool + Clone + Send + Sync + 'static,
+) -> axum::Router {
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let hangs = hangs(&request.uri().to_string());
+        async move { if hangs { std::future::pending().await } else { next.run(request).await } }
+    }))
+}
+
+/// More applications hang than may start, and more requests than may be sent at once.
+#[tokio::test(flavor = "multi_thread")]
+async fn b1_b28_applications_that_hang_or_fail_hold_up_no_other() {
+    let stage = Stage::new().await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    stage.publish(&plain("torn", "1.0.0", "").with("hooks/torn.wasm", "no component"));
+    for number in 0..40 {
+        stage.install(&format!("a-stuck-{number}"), "shop", json!({})).await;
+    }
+    for name in ["a-mute", "a-slow"] {
+        stage.install(name, "shop", json!({})).await;
+    }
+    stage.install("a-torn", "torn", json!({})).await;
+    stage.install("a-failing", "shop", json!({"failIn": "beforeHelm"})).await;
+    let hangs = |uri: &str| ["a-stuck", "a-mute/status", "configmaps/a-slow"].iter().any(|part| uri.contains(part));
+    let router = stage.api.seen_by_the_program(stage.api.router());
+    let _operator = stage.operator_on(hanging(router, hangs), &[]).await;
+    stage.stalled("a-torn", "LoadFromFilesystemFailed").await;
+    stage.stalled("a-failing", "HookFailed").await;
+
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"settings": {"word": "again"}})).await;
+    stage.shows("web", "word", json!("again")).await;
+    stage.delete("web").await;
+    assert_eq!(stage.config_map("a-slow-config").await, Value::Null, "it hangs still");
+}
