@@ -5,87 +5,98 @@
 
 use serde_json::Value;
 
-use crate::assess::{Compatibility, assess_as};
+use crate::assess::Compatibility;
 use crate::object::{IGNORE_HEALTHCHECK_ANNOTATION, Kind, annotation, is_hook, metadata_text};
 use crate::verdict::{Health, Verdict};
 
 /// How many objects a message names before it only counts.
 const CAUSES_NAMED: usize = 3;
 
-/// One object that belongs to an application.
-#[derive(Clone, Debug)]
-pub enum Member<'a> {
-    /// It is in the cluster, and the built-in checks judge it.
-    Live(&'a Value),
-    /// It is in the cluster, and a custom check has judged it already; None if the check says that it does not count.
-    Judged(&'a Value, Option<Health>),
-    /// It was rendered and is not in the cluster.
-    Absent(&'a Value),
+/// What is kept of one object of an application: its verdict, and which version of the object that is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    name: Box<str>,
+    health: Option<Health>,
+    /// UID and resource version; None if the object is not in the cluster.
+    live: Option<(Box<str>, Box<str>)>,
+    is_hook: bool,
+    is_ignored: bool,
+    is_application: bool,
 }
 
-impl<'a> Member<'a> {
-    fn object(&self) -> &'a Value {
-        match self {
-            Self::Live(object) | Self::Judged(object, _) | Self::Absent(object) => object,
+impl Member {
+    /// An object that is in the cluster, with what its check said.
+    pub fn live(object: &Value, health: Option<Health>) -> Self {
+        let version = (metadata_text(object, "uid").into(), metadata_text(object, "resourceVersion").into());
+        Self { health, live: Some(version), ..Self::absent(object) }
+    }
+
+    /// An object that was rendered and is not in the cluster. The annotations that it was rendered with count.
+    pub fn absent(rendered: &Value) -> Self {
+        Self {
+            name: name_of(rendered).into(),
+            health: Some(Health::new(Verdict::Missing, "")),
+            live: None,
+            is_hook: is_hook(rendered),
+            is_ignored: annotation(rendered, IGNORE_HEALTHCHECK_ANNOTATION) == Some("true"),
+            is_application: is_application(rendered),
         }
     }
-}
 
-impl<'a> From<&'a Value> for Member<'a> {
-    fn from(object: &'a Value) -> Self {
-        Self::Live(object)
+    /// `{group/}{Kind}:{namespace/}{name}`, as messages call it.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Its own health, if it has one.
+    pub fn health(&self) -> Option<&Health> {
+        self.health.as_ref()
+    }
+
+    /// Whether it is left out of the health of the application: as a hook, or by its annotation.
+    pub fn is_excluded(&self) -> bool {
+        self.is_hook || self.is_ignored
+    }
+
+    /// Whether the verdict is about this very version of the object, so that the same check need not run again.
+    pub fn is_current(&self, object: &Value) -> bool {
+        self.live.as_ref().is_some_and(|(uid, version)| {
+            !version.is_empty()
+                && **version == *metadata_text(object, "resourceVersion")
+                && **uid == *metadata_text(object, "uid")
+        })
+    }
+
+    /// What it adds to the health of the application.
+    fn contribution(&self, compatibility: Compatibility) -> Option<Verdict> {
+        let verdict = self.health.as_ref().filter(|_| !self.is_excluded())?.status;
+        let counts = match self.live {
+            None => compatibility == Compatibility::Documented,
+            // An application within an application that is about to be made, or of another version, is not to blame.
+            Some(_) => !(self.is_application && matches!(verdict, Verdict::Missing | Verdict::Unknown)),
+        };
+        counts.then_some(verdict)
     }
 }
 
-/// The health of an application by [`Compatibility::Documented`]: that of its worst object, Healthy if there is none.
+/// The health of an application: that of its worst object, Healthy if there is none.
 ///
 /// The message is empty, or names the objects that have the worst verdict: `Caused by apps/Deployment:shop/web`, at most
 /// three of them in the order given, then `and 2 more`.
-pub fn aggregate<'a, M: Into<Member<'a>>>(members: impl IntoIterator<Item = M>) -> Health {
-    aggregate_as(members, Compatibility::default())
-}
-
-/// The health of an application: that of its worst object, Healthy if there is none. See [`aggregate`].
 ///
 /// With [`Compatibility::ArgoCd`] an absent object does not count by itself; only an application of which no object is
 /// there is Missing, with an empty message.
-pub fn aggregate_as<'a, M: Into<Member<'a>>>(
-    members: impl IntoIterator<Item = M>,
-    compatibility: Compatibility,
-) -> Health {
+pub fn aggregate<'a>(members: impl IntoIterator<Item = &'a Member>, compatibility: Compatibility) -> Health {
     let mut worst = Verdict::Healthy;
     let mut causes = Vec::new();
     let mut total = 0_usize;
     let mut has_members = false;
     let mut has_live = false;
 
-    for member in members {
-        let member = member.into();
-        let object = member.object();
-        if is_hook(object) {
-            continue;
-        }
+    for member in members.into_iter().filter(|member| !member.is_hook) {
         has_members = true;
-        has_live |= !matches!(member, Member::Absent(_));
-        if is_ignored(&member, compatibility) {
-            continue;
-        }
-        let verdict = match &member {
-            Member::Live(_) => assess_as(object, compatibility).map(|health| health.status),
-            Member::Judged(_, health) => health.as_ref().map(|health| health.status),
-            Member::Absent(_) => match compatibility {
-                Compatibility::Documented => Some(Verdict::Missing),
-                Compatibility::ArgoCd => None,
-            },
-        };
-        let Some(verdict) = verdict else { continue };
-        // An application within an application that is about to be made, or of another version, is not to blame.
-        if is_application(object)
-            && !matches!(member, Member::Absent(_))
-            && matches!(verdict, Verdict::Missing | Verdict::Unknown)
-        {
-            continue;
-        }
+        has_live |= member.live.is_some();
+        let Some(verdict) = member.contribution(compatibility) else { continue };
         if verdict > worst {
             worst = verdict;
             causes.clear();
@@ -94,7 +105,7 @@ pub fn aggregate_as<'a, M: Into<Member<'a>>>(
         if verdict == worst && verdict != Verdict::Healthy {
             total += 1;
             if causes.len() < CAUSES_NAMED {
-                causes.push(name_of(object));
+                causes.push(member.name());
             }
         }
     }
@@ -111,13 +122,6 @@ pub fn aggregate_as<'a, M: Into<Member<'a>>>(
         }
     }
     Health::new(worst, message)
-}
-
-/// An absent object has no annotations in the cluster. The manual does not ask where the annotation stands, so there the
-/// one that was rendered counts.
-fn is_ignored(member: &Member<'_>, compatibility: Compatibility) -> bool {
-    let can_be = compatibility == Compatibility::Documented || !matches!(member, Member::Absent(_));
-    can_be && annotation(member.object(), IGNORE_HEALTHCHECK_ANNOTATION) == Some("true")
 }
 
 fn is_application(object: &Value) -> bool {

@@ -31,6 +31,7 @@ const HOOK_FINALIZER: &str = "argocd.argoproj.io/hook-finalizer";
 /// | CronJob whose last job failed, and none ever succeeded | Degraded | Healthy |
 /// | HorizontalPodAutoscaler in `v2beta1`, `v2beta2` | checked | Unknown |
 /// | an object that is not in the cluster | counts as Missing | counts only if no object is there |
+/// | `*` in a key of `resource.customizations` | stops at `/` | matches `/` too |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Compatibility {
     /// The manual, where it is explicit; the code elsewhere.
@@ -38,6 +39,18 @@ pub enum Compatibility {
     Documented,
     /// The code of Argo CD 3.6.
     ArgoCd,
+}
+
+impl std::str::FromStr for Compatibility {
+    type Err = String;
+
+    fn from_str(word: &str) -> Result<Self, String> {
+        match word {
+            "documented" => Ok(Self::Documented),
+            "argo-cd" => Ok(Self::ArgoCd),
+            _ => Err(format!("{word:?} is neither documented nor argo-cd")),
+        }
+    }
 }
 
 /// The health of an object that is in the cluster, by [`Compatibility::Documented`].
@@ -49,10 +62,20 @@ pub fn assess(object: &Value) -> Option<Health> {
 
 /// The health of an object that is in the cluster, or None if its kind has no check.
 pub fn assess_as(object: &Value, compatibility: Compatibility) -> Option<Health> {
-    if is_being_deleted(object) && !has_finalizer(object, HOOK_FINALIZER) {
-        return Some(Health::new(Verdict::Progressing, "Pending deletion"));
-    }
-    let kind = Kind::of(object)?;
+    pending_deletion(object).or_else(|| built_in(object, Kind::of(object)?, compatibility))
+}
+
+/// The verdict that comes before every check.
+pub(crate) fn pending_deletion(object: &Value) -> Option<Health> {
+    (is_being_deleted(object) && !has_finalizer(object, HOOK_FINALIZER))
+        .then(|| Health::new(Verdict::Progressing, "Pending deletion"))
+}
+
+pub(crate) fn has_built_in(kind: Kind<'_>) -> bool {
+    check_of(kind, Compatibility::default()).is_some()
+}
+
+pub(crate) fn built_in(object: &Value, kind: Kind<'_>, compatibility: Compatibility) -> Option<Health> {
     let check = check_of(kind, compatibility)?;
     if !check.versions.is_empty() && !check.versions.contains(&kind.version) {
         let Kind { group, version, kind } = kind;

@@ -80,6 +80,17 @@ impl Health {
     pub fn new(status: Verdict, message: impl Into<String>) -> Self {
         Self { status, message: message.into() }
     }
+
+    /// The same with a message of at most this many bytes; `…` marks a cut.
+    #[must_use]
+    pub fn truncated(mut self, bytes: usize) -> Self {
+        if self.message.len() > bytes {
+            self.message.truncate(self.message.floor_char_boundary(bytes.saturating_sub('…'.len_utf8())));
+            self.message.push('…');
+            self.message.shrink_to_fit();
+        }
+        self
+    }
 }
 
 #[cfg(test)]

@@ -95,10 +95,10 @@ async fn run(context: Arc<Context>, plan: Arc<Plan>) {
             continue;
         }
         let members = expected.iter().map(|(target, rendered)| match live.get(target) {
-            Some(object) => Member::Live(object),
-            None => Member::Absent(rendered),
+            Some(object) => Member::live(object, assess(object)),
+            None => Member::absent(rendered),
         });
-        let health = aggregate(members);
+        let health = aggregate(&members.collect::<Vec<_>>(), barbless_health::Compatibility::default());
         let workloads = match health.status {
             Verdict::Healthy | Verdict::Suspended => Workloads::Healthy,
             Verdict::Progressing | Verdict::Missing => Workloads::Progressing(health.message),

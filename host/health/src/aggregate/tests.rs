@@ -3,6 +3,20 @@ use serde_json::json;
 
 use super::*;
 
+impl From<&Value> for Member {
+    fn from(object: &Value) -> Self {
+        Self::live(object, crate::assess(object))
+    }
+}
+
+fn aggregate_as(members: impl IntoIterator<Item: Into<Member>>, compatibility: Compatibility) -> Health {
+    super::aggregate(&members.into_iter().map(Into::into).collect::<Vec<_>>(), compatibility)
+}
+
+fn aggregate(members: impl IntoIterator<Item: Into<Member>>) -> Health {
+    aggregate_as(members, Documented)
+}
+
 fn claim(name: &str, phase: &str) -> Value {
     json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name, "namespace": "shop"},
@@ -15,8 +29,8 @@ fn annotated(mut object: Value, name: &str, value: &str) -> Value {
     object
 }
 
-fn judged(object: &Value, verdict: Verdict) -> Member<'_> {
-    Member::Judged(object, Some(Health::new(verdict, "")))
+fn judged(object: &Value, verdict: Verdict) -> Member {
+    Member::live(object, Some(Health::new(verdict, "")))
 }
 
 #[test]
@@ -34,11 +48,11 @@ fn the_worst_verdict_wins_whatever_the_order() {
 
 #[test]
 fn nothing_and_objects_without_a_check_are_healthy() {
-    assert_eq!(aggregate([] as [Member<'_>; 0]), Health::new(Verdict::Healthy, ""));
+    assert_eq!(aggregate([] as [Member; 0]), Health::new(Verdict::Healthy, ""));
     let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
     assert_eq!(aggregate([&config]), Health::new(Verdict::Healthy, ""));
     let lost = claim("a", "Lost");
-    assert_eq!(aggregate([Member::Judged(&lost, None)]), Health::new(Verdict::Healthy, ""));
+    assert_eq!(aggregate([Member::live(&lost, None)]), Health::new(Verdict::Healthy, ""));
 }
 
 #[test]
@@ -84,14 +98,14 @@ fn hooks_are_not_part_of_the_application() {
 #[test]
 fn an_absent_object_is_missing_by_the_manual() {
     let (here, gone, lost) = (claim("a", "Bound"), claim("b", ""), claim("c", "Lost"));
-    let members = [Member::Live(&here), Member::Absent(&gone)];
+    let members = [Member::from(&here), Member::absent(&gone)];
     let missing = Health::new(Verdict::Missing, "Caused by PersistentVolumeClaim:shop/b");
     assert_eq!(aggregate(members.clone()), missing);
     assert_eq!(aggregate_as(members, ArgoCd), Health::new(Verdict::Healthy, ""));
-    let members = [Member::Live(&lost), Member::Absent(&gone)];
+    let members = [Member::from(&lost), Member::absent(&gone)];
     assert_eq!(aggregate(members).status, Verdict::Degraded, "the manual's own example");
 
-    let all_gone = [Member::Absent(&gone), Member::Absent(&here)];
+    let all_gone = [Member::absent(&gone), Member::absent(&here)];
     assert_eq!(aggregate_as(all_gone.clone(), ArgoCd), Health::new(Verdict::Missing, ""));
     assert_eq!(aggregate(all_gone).status, Verdict::Missing);
     assert_eq!(aggregate_as([judged(&here, Verdict::Missing)], ArgoCd).status, Verdict::Missing, "by its own check");
@@ -100,8 +114,8 @@ fn an_absent_object_is_missing_by_the_manual() {
 #[test]
 fn an_absent_object_is_taken_out_by_the_annotation_it_was_rendered_with() {
     let gone = annotated(claim("b", ""), IGNORE_HEALTHCHECK_ANNOTATION, "true");
-    assert_eq!(aggregate([Member::Absent(&gone)]), Health::new(Verdict::Healthy, ""));
-    assert_eq!(aggregate_as([Member::Absent(&gone)], ArgoCd), Health::new(Verdict::Missing, ""));
+    assert_eq!(aggregate([Member::absent(&gone)]), Health::new(Verdict::Healthy, ""));
+    assert_eq!(aggregate_as([Member::absent(&gone)], ArgoCd), Health::new(Verdict::Missing, ""));
 }
 
 #[test]
@@ -114,4 +128,15 @@ fn an_application_within_does_not_blame_the_one_around_it_for_what_is_unknown() 
     ] {
         assert_eq!(aggregate([judged(&inner, verdict)]).status, whole, "{verdict}");
     }
+}
+
+#[test]
+fn a_verdict_is_current_for_the_same_uid_and_resource_version_only() {
+    let object = |uid: &str, version: &str| json!({"metadata": {"uid": uid, "resourceVersion": version}});
+    let member = Member::live(&object("a", "1"), None);
+    assert!(member.is_current(&object("a", "1")));
+    assert!(!member.is_current(&object("a", "2")));
+    assert!(!member.is_current(&object("b", "1")));
+    assert!(!Member::absent(&object("a", "1")).is_current(&object("a", "1")));
+    assert!(!Member::live(&object("", ""), None).is_current(&object("", "")));
 }

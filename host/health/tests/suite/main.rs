@@ -1,9 +1,13 @@
-//! The functions of this crate on the example objects of Argo CD, as they are and mutated.
+//! The functions of this crate on the example objects of Argo CD, as they are and mutated, and on scripts.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test ends with a panic, also in what its functions share")]
 
 mod builtin;
+mod checks;
+mod corpus;
+mod hostile;
 mod malformed;
+mod scripts;
 
 use std::fs;
 use std::path::{Path, PathBuf};

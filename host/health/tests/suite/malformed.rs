@@ -2,9 +2,7 @@
 
 use std::sync::LazyLock;
 
-use barbless_health::{
-    Compatibility, Member, Readiness, Verdict, aggregate_as, assess_as, container_problem, readiness,
-};
+use barbless_health::{Compatibility, Member, Readiness, Verdict, aggregate, assess_as, container_problem, readiness};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use serde_json::{Value, json};
@@ -107,9 +105,13 @@ fn mutant() -> impl Strategy<Value = Value> {
 fn judge(object: &Value) -> Result<(), TestCaseError> {
     for compatibility in [Compatibility::Documented, Compatibility::ArgoCd] {
         let alone = assess_as(object, compatibility).map_or(Verdict::Healthy, |health| health.status);
-        let members = || [Member::Live(object), Member::Absent(object), Member::Judged(object, None)];
-        let all = aggregate_as(members(), compatibility).status;
-        let one = aggregate_as([object], compatibility).status;
+        let members = [
+            Member::live(object, assess_as(object, compatibility)),
+            Member::absent(object),
+            Member::live(object, None),
+        ];
+        let all = aggregate(&members, compatibility).status;
+        let one = aggregate(&members[..1], compatibility).status;
         prop_assert!(one == alone || one == Verdict::Healthy, "{one} of one object that is {alone}");
         prop_assert!(all >= one, "{all} with the object, {one} with it alone");
     }
