@@ -58,13 +58,21 @@ spec:
                 type: string
               packageName:
                 description: Name of the package.
+                maxLength: 253
+                minLength: 1
                 type: string
               packageRepositoryName:
-                description: Repository that has the package.
+                description: >-
+                  Repository that has the package; `local`, the folders of the operator, if
+                  absent.
+                maxLength: 253
+                minLength: 1
                 nullable: true
                 type: string
               packageVersion:
-                description: Version of the package.
+                description: Version of the package, with or without a leading `v`.
+                maxLength: 128
+                minLength: 1
                 type: string
               releaseChannel:
                 description: Channel that the version was taken from; for information.
@@ -192,6 +200,13 @@ spec:
             - packageName
             - packageVersion
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .packageName
+              message: "the field is immutable: make another Application"
+              rule: self.packageName == oldSelf.packageName
+            - fieldPath: .packageRepositoryName
+              message: "the field is immutable: change the PackageRepository, or make another Application"
+              rule: "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')"
           status:
             description: What has become of an application.
             nullable: true
@@ -257,6 +272,35 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              recentRuns:
+                description: The last runs of hooks when the status changed last, the oldest first.
+                items:
+                  description: One run of a hook.
+                  properties:
+                    binding:
+                      description: Why it ran.
+                      type: string
+                    hook:
+                      description: The hook.
+                      type: string
+                    id:
+                      description: Its number, for `barbless runs` and `barbless logs`.
+                      format: int64
+                      type: integer
+                    result:
+                      description: "`Succeeded`, or the reason of its failure."
+                      type: string
+                    startTime:
+                      description: When it began, RFC 3339.
+                      type: string
+                  required:
+                  - binding
+                  - hook
+                  - id
+                  - result
+                  - startTime
+                  type: object
+                type: array
               summary:
                 description: In words.
                 nullable: true
@@ -274,6 +318,10 @@ spec:
                     description: What to do.
                     type: string
                 type: object
+              suspensionStep:
+                description: How far a suspension has come that has not ended; another process goes on there.
+                nullable: true
+                type: string
               tracking:
                 description: How the last apply, rollback or removal goes on, or ended.
                 properties:
