@@ -290,7 +290,7 @@ impl Programs {
         Ok(Self { programs: programs.to_owned(), state, etcd, peer, api, token })
     }
 
-    fn kubeconfig(&self) -> String {
+    pub(crate) fn kubeconfig(&self) -> String {
         let Self { api, token, .. } = self;
         format!(
             "apiVersion: v1\nkind: Config\nclusters:\n- name: envtest\n  cluster:\n    server: https://127.0.0.1:{api}\n    \
