@@ -15,7 +15,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
 use barbless_domain::request::FIELD_CONFLICTS;
-use barbless_domain::requirement::{Platform, parse_version};
+use barbless_domain::requirement::Platform;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 use tokio::sync::{broadcast, watch};
@@ -67,6 +67,8 @@ pub struct Wish {
     pub maintenance: bool,
     /// What Helm installed under the same name is taken over.
     pub take_over: bool,
+    /// `spec.resourceRequests`.
+    pub resource_requests: Vec<barbless_domain::resources::ResourceRequest>,
     /// What the operator says about fields of other managers.
     pub rules: Vec<Rule>,
     /// Leave Helm hooks out.
@@ -139,6 +141,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
         settings: ground.settings.clone(),
         maintenance: ground.maintenance,
         take_over: ground.take_over,
+        resource_requests: ground.resource_requests.clone(),
         rules: ground.rules.clone(),
         skip_helm_hooks: args.no_hooks,
         show_secrets: args.show_secrets,
@@ -158,7 +161,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
     let failed = |error: barbless_cluster::Error| Report::new(error.reason(), error.chain());
-    let kubernetes_version = parse_version(&cluster.version().await.map_err(failed)?).ok();
+    let kubernetes_version = Platform::parse_server_version(&cluster.version().await.map_err(failed)?).ok();
     let (_platform, facts) = watch::channel(Platform { kubernetes_version, ..Platform::default() });
     let notices = Notices::default();
     let mut told = notices.subscribe();
@@ -178,6 +181,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
         settings: wish.settings.clone(),
         maintenance: wish.maintenance,
         take_over: wish.take_over,
+        resource_requests: wish.resource_requests.clone(),
         ..Desired::default()
     };
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());

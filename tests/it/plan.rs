@@ -43,6 +43,7 @@ pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: 
         settings,
         maintenance: false,
         take_over: false,
+        resource_requests: Vec::new(),
         rules: Vec::new(),
         skip_helm_hooks: false,
         show_secrets: false,

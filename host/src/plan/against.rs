@@ -8,6 +8,7 @@ use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::event::Desired;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::resources::ResourceRequest;
 use serde_json::Value;
 
 use crate::app;
@@ -30,6 +31,8 @@ pub(super) struct Ground {
     pub(super) maintenance: bool,
     /// What Helm installed is taken over.
     pub(super) take_over: bool,
+    /// `spec.resourceRequests`.
+    pub(super) resource_requests: Vec<ResourceRequest>,
     /// Rules of the operator.
     pub(super) rules: Vec<Rule>,
     devcluster: Option<DevCluster>,
@@ -77,30 +80,41 @@ async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground,
         Some(_) => Value::Object(script.settings),
         None => said.settings,
     };
-    let Said { maintenance, take_over, rules, .. } = said;
-    Ok(Ground { client, words, settings, maintenance, take_over, rules, devcluster: None, _copy: None })
+    let Said { maintenance, take_over, resource_requests, rules, .. } = said;
+    Ok(Ground {
+        client,
+        words,
+        settings,
+        maintenance,
+        take_over,
+        resource_requests,
+        rules,
+        devcluster: None,
+        _copy: None,
+    })
 }
 
 /// What the `Application` of a cluster says.
+#[derive(Default)]
 struct Said {
     settings: Value,
     maintenance: bool,
     take_over: bool,
+    resource_requests: Vec<ResourceRequest>,
     rules: Vec<Rule>,
 }
 
 async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<Said, Report> {
-    let nothing = Said { settings: Value::Null, maintenance: false, take_over: false, rules: Vec::new() };
     let application = match cluster.application(id).await {
         Ok(Some(application)) => application,
         // The host was never installed there.
-        Ok(None) | Err(barbless_cluster::Error::KindNotServed { .. }) => return Ok(nothing),
+        Ok(None) | Err(barbless_cluster::Error::KindNotServed { .. }) => return Ok(Said::default()),
         Err(error) => return Err(Report::new(error.reason(), error.chain())),
     };
-    let Desired { settings, maintenance, take_over, field_conflicts, .. } = application.desired;
+    let Desired { settings, maintenance, take_over, resource_requests, field_conflicts, .. } = application.desired;
     let rules = barbless_domain::release::conflict::read(&field_conflicts)
         .map_err(|failure| Report::from(failure).at(format!("Application {id}")))?;
-    Ok(Said { settings, maintenance, take_over, rules })
+    Ok(Said { settings, maintenance, take_over, resource_requests, rules })
 }
 
 /// A development cluster for this plan alone, with what `barbless dev` would put into it.
@@ -121,11 +135,21 @@ async fn development(
     let client = app::client_of(&devcluster);
     let cluster = Cluster::new(client.clone());
     dev::prepare_cluster(&cluster, id, &script).await?;
-    let Said { maintenance, take_over, rules, .. } = said(&cluster, id).await?;
+    let Said { maintenance, take_over, resource_requests, rules, .. } = said(&cluster, id).await?;
     // The cluster is a copy, so this is done for real: what users have set by other means stays, as in `barbless dev`.
     let applied = cluster.create_application(id, package, version, &Value::Object(script.settings)).await;
     let settings = applied.map_err(|error| Report::new(error.reason(), error.chain()))?.desired.settings;
-    Ok(Ground { client, words, settings, maintenance, take_over, rules, devcluster: Some(devcluster), _copy: copy })
+    Ok(Ground {
+        client,
+        words,
+        settings,
+        maintenance,
+        take_over,
+        resource_requests,
+        rules,
+        devcluster: Some(devcluster),
+        _copy: copy,
+    })
 }
 
 /// Copies the data of a kept cluster, which must not be in use.

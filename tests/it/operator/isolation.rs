@@ -43,3 +43,31 @@ async fn b1_b28_applications_that_hang_or_fail_hold_up_no_other() {
     stage.delete("web").await;
     assert_eq!(stage.config_map("a-slow-config").await, Value::Null, "it hangs still");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_application_with_a_service_account_has_the_rights_of_that_account() {
+    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    stage.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    let refused = |web: &Value| web["status"]["summary"]["message"].to_string().contains(":deployer");
+    stage.until("web", "refused", refused).await;
+
+    let (api_version, namespace) = ("rbac.authorization.k8s.io/v1", stage.api.namespace());
+    for object in [
+        json!({
+            "apiVersion": api_version, "kind": "Role", "metadata": {"name": "deployer"},
+            "rules": [{"apiGroups": [""], "resources": ["configmaps", "secrets"], "verbs": ["*"]}],
+        }),
+        json!({
+            "apiVersion": api_version, "kind": "RoleBinding", "metadata": {"name": "deployer"},
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "deployer"},
+            "subjects": [{"kind": "ServiceAccount", "name": "deployer", "namespace": namespace}],
+        }),
+    ] {
+        stage.cluster.apply_object("an-administrator", namespace, &object).await.unwrap();
+    }
+    stage.ready("web").await;
+    stage.delete("web").await;
+}

@@ -64,7 +64,7 @@ async fn definitions_are_established_and_can_be_applied_again() {
 async fn the_schema_accepts_what_deckhouse_documents_and_refuses_the_rest() {
     let (_devcluster, cluster) = with_application().await;
     let good = json!({
-        "releaseChannel": "Stable", "packageRepositoryName": "main", "maintenance": "NoResourceReconciliation",
+        "releaseChannel": "Stable", "packageRepositoryName": "local", "maintenance": "NoResourceReconciliation",
         "settings": {"any": {"depth": [1, "x"]}},
         "resourceRequests": [{"kind": "Deployment", "name": "web", "replicas": 2,
             "containers": [{"name": "main", "resources": {"requests": {"cpu": "100m"}}}]}],
@@ -77,6 +77,7 @@ async fn the_schema_accepts_what_deckhouse_documents_and_refuses_the_rest() {
     for bad in [
         json!({"maintenance": "Sleep"}),
         json!({"packageVersion": null}),
+        json!({"packageRepositoryName": "main"}),
         json!({"settings": "text"}),
         json!({"update": {"mode": "Sometimes"}}),
         json!({"resourceRequests": [{"kind": "Service", "name": "x"}]}),

@@ -182,8 +182,8 @@ impl App {
             return;
         }
         let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        let wait =
-            self.intervals.restoration + self.intervals.restoration / 4000 * u32::try_from(spread % 1000).unwrap_or(0);
+        let quarter_ms = u64::try_from(self.intervals.restoration.as_millis() / 4).unwrap_or(u64::MAX).max(1);
+        let wait = self.intervals.restoration + std::time::Duration::from_millis(spread % quarter_ms);
         self.next_drift = Some(now.after(wait));
     }
 }
