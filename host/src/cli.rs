@@ -10,9 +10,11 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::telemetry::LogFormat;
 
 mod history;
+mod https;
 mod operator;
 
 pub use history::{Listing, Logs, Replay, Runs, Test};
+pub use https::Https;
 pub use operator::Operator;
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.

@@ -16,6 +16,7 @@ pub mod catalogue;
 mod devcluster;
 mod fixtures;
 mod history;
+pub mod https;
 mod inspect;
 pub mod metrics;
 pub mod notice;

@@ -24,9 +24,11 @@ mod preview;
 mod record;
 mod release;
 mod request;
+mod review;
 mod served;
 mod steady;
 mod trace;
+mod trust;
 mod watch;
 
 #[cfg(test)]
@@ -50,6 +52,8 @@ pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
     Remaining, Removed, SeeFn,
 };
+pub use review::{Access, User};
+pub use trust::{StoredKeys, TrustStore};
 pub use watch::{Observation, WatchEvent, WatchSpec};
 
 /// A connection to a cluster. A clone is cheap and shares the client and what is known about kinds.

@@ -30,6 +30,7 @@ pub mod release;
 pub mod request;
 pub mod requirement;
 pub mod resources;
+pub mod rotation;
 pub mod run;
 pub mod schedule;
 pub mod schema;

@@ -1,0 +1,166 @@
+//! Issues, stores, publishes and serves certificates, as [`barbless_domain::rotation`] decides.
+//!
+//! Every replica does all of it, leader or not: the webhook must answer while there is no leader. Writes name the version
+//! that they replace, so of two replicas one wins and the other takes what it wrote.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::TrustStore;
+use barbless_domain::queue::{Backoff, Time};
+use barbless_domain::rotation::{self, Generation};
+use futures::{FutureExt as _, StreamExt as _};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::tls;
+use crate::driver;
+use crate::report::Report;
+
+/// Between two passes while nothing changes: well within [`rotation::OVERLAP`].
+const INTERVAL: Duration = Duration::from_secs(120);
+/// After a failed pass. The first is also the least pause, should another controller fight over the caBundle.
+const RETRY: Backoff = Backoff { first: Duration::from_millis(250), cap: Duration::from_secs(30) };
+/// Passes at the start before the operator gives up.
+const ATTEMPTS: u32 = 6;
+/// Certificates are valid from this long ago, for clients whose clocks are behind.
+const BACKDATED: Duration = Duration::from_secs(3600);
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error(transparent)]
+    Cluster(#[from] barbless_cluster::Error),
+    #[error("issuing a certificate")]
+    Issue(#[from] rcgen::Error),
+    #[error("encoding the certificates")]
+    Encode(#[from] serde_json::Error),
+}
+
+/// A generation with its PEM texts. The key of the CA is dropped after its one signature.
+#[derive(Serialize, Deserialize)]
+struct Issued {
+    #[serde(flatten)]
+    generation: Generation,
+    ca: String,
+    certificate: String,
+    key: String,
+}
+
+impl Issued {
+    fn new(generation: Generation, now: Time) -> Result<Self, rcgen::Error> {
+        let date = |time: Time| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(time.0);
+        let dated = |mut params: CertificateParams, name: &str| {
+            params.distinguished_name.push(DnType::CommonName, name);
+            (params.not_before, params.not_after) = (date(now) - BACKDATED, date(generation.expires));
+            params
+        };
+        let mut ca = dated(CertificateParams::default(), &format!("barbless-ca@{}", now.0));
+        ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+        let mut serving = dated(CertificateParams::new(Vec::from_iter(generation.names.clone()))?, "barbless");
+        serving.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        serving.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
+        serving.use_authority_key_identifier_extension = true;
+        let key = KeyPair::generate()?;
+        let certificate = serving.signed_by(&key, &ca)?.pem();
+        Ok(Self { generation, ca: ca.pem(), certificate, key: key.serialize_pem() })
+    }
+
+    /// Nothing if the texts are damaged.
+    fn certified(&self) -> Option<Arc<CertifiedKey>> {
+        CertificateDer::from_pem_slice(self.ca.as_bytes()).ok()?;
+        let certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes()).ok()?;
+        let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes()).ok()?;
+        CertifiedKey::from_der(vec![certificate], key, &tls::provider()).ok().map(Arc::new)
+    }
+}
+
+/// The certificates of one replica.
+#[derive(Debug)]
+pub(super) struct Certificates {
+    store: TrustStore,
+    names: BTreeSet<String>,
+    served: watch::Sender<Option<Arc<CertifiedKey>>>,
+}
+
+impl Certificates {
+    pub(super) fn new(store: TrustStore, names: BTreeSet<String>) -> Self {
+        Self { store, names, served: watch::Sender::new(None) }
+    }
+
+    /// Gets the first certificate. That it cannot be published yet does not keep the operator from starting.
+    pub(super) async fn load(&self) -> Result<(), Report> {
+        let mut failures = 0;
+        while let Err(error) = self.reconcile(driver::now()).await {
+            if self.served.borrow().is_some() {
+                break;
+            }
+            failures += 1;
+            if failures == ATTEMPTS {
+                return Err(Report::of("CertificateUnavailable", &error).hint(
+                    "the operator's namespace must exist, and it needs get, create and update on Secrets there",
+                ));
+            }
+            tokio::time::sleep(RETRY.wait(failures, None)).await;
+        }
+        Ok(())
+    }
+
+    /// Reconciles at each change and as time passes. Never ends.
+    pub(super) async fn maintain(&self) {
+        let mut changes = self.store.changes();
+        let mut failures = 0_u32;
+        loop {
+            if failures == 0 {
+                let _ = tokio::time::timeout(INTERVAL, changes.next()).await;
+            }
+            while changes.next().now_or_never().flatten().is_some() {}
+            failures = match self.reconcile(driver::now()).await {
+                Ok(()) => 0,
+                // Another replica was faster.
+                Err(Error::Cluster(error)) if error.code() == Some(409) => 1,
+                Err(error) => {
+                    tracing::warn!(error = crate::report::chain(&error), "the certificates are not up to date");
+                    failures.saturating_add(1)
+                }
+            };
+            tokio::time::sleep(RETRY.wait(failures, None)).await;
+        }
+    }
+
+    pub(super) async fn reconcile(&self, now: Time) -> Result<(), Error> {
+        let facts = |kept: &[Issued]| kept.iter().map(|it| it.generation.clone()).collect::<Vec<_>>();
+        let stored = self.store.keys().await?;
+        // What is damaged is replaced like what is missing.
+        let mut kept: Vec<Issued> = serde_json::from_slice(&stored.document).unwrap_or_default();
+        kept.retain(|it| it.certified().is_some());
+        kept.drain(..rotation::to_drop(&facts(&kept), now));
+        if let Some(generation) = rotation::to_issue(&facts(&kept), &self.names, now) {
+            tracing::info!(names = ?generation.names, "issuing a serving certificate");
+            kept.push(Issued::new(generation, now)?);
+        }
+        let stored = self.store.replace_keys(stored, serde_json::to_vec(&kept)?).await?;
+        let served = rotation::to_serve(&facts(&kept), &self.names, now);
+        self.served.send_replace(served.and_then(|index| kept.get(index)?.certified()));
+        let bundle: String = kept.iter().map(|it| it.ca.as_str()).collect();
+        self.store.publish(&bundle).await?;
+        for issued in &mut kept {
+            issued.generation.published.get_or_insert(now);
+        }
+        self.store.replace_keys(stored, serde_json::to_vec(&kept)?).await?;
+        Ok(())
+    }
+}
+
+impl ResolvesServerCert for Certificates {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.served.borrow().clone()
+    }
+}
