@@ -26,6 +26,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Render(args) => render::command(&args),
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
         Command::Test(args) => runtime()?.block_on(fixtures::command(&args)),
+        Command::Debug(command) => runtime()?.block_on(crate::debug::command(&command)),
         Command::Runs(args) => history::runs(&args),
         Command::Logs(args) => history::logs(&args),
         Command::Replay(args) => runtime()?.block_on(replay::command(&args)),
@@ -41,7 +42,7 @@ pub fn compile_component() -> std::process::ExitCode {
     barbless_sandbox::compile_main()
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime, Report> {
+pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Report> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

@@ -9,11 +9,13 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::telemetry::LogFormat;
 
+mod debug;
 mod history;
 mod https;
 mod operator;
 
-pub use history::{Listing, Logs, Replay, Runs, Test};
+pub use debug::{Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
+pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use https::Https;
 pub use operator::Operator;
 
@@ -46,12 +48,15 @@ pub enum Command {
     Operator(Box<Operator>),
     /// Build the hooks of a package: each crate in `hooks/` becomes a component `hooks/<name>.wasm`.
     Build(Build),
-    /// Render the templates of a package or a Helm chart.
+    /// Render the templates of a package, a Helm chart, or an application of a cluster.
     Render(Render),
     /// Show what installing or upgrading a package would do, without doing it; exit code 3 if it would do anything.
     Plan(Plan),
     /// Run the test cases of a package: what goes into a hook, and what should come of it.
     Test(Test),
+    /// Look into the applications of a cluster.
+    #[command(flatten)]
+    Debug(DebugCommand),
     /// List the runs of hooks that are kept, or describe one.
     Runs(Runs),
     /// Print what hooks logged.
@@ -175,7 +180,8 @@ pub struct Build {
                         set: the same chart gives the same text again. --random does it as Helm does."
 )]
 pub struct Render {
-    /// Folder of the package or chart, or a packed chart (.tgz).
+    /// Folder of the package or chart, or a packed chart (.tgz); or NAMESPACE/NAME of an application, which the
+    /// operator renders with its current values.
     pub package: PathBuf,
     /// Settings of a package, or values of a chart (YAML or JSON files, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE")]
@@ -228,6 +234,37 @@ pub struct Render {
     /// Fresh randomness and the time of day, as in Helm.
     #[arg(long)]
     pub random: bool,
+    /// How the objects of an application are printed; as a YAML stream unless given.
+    #[arg(short, long, value_enum, help_heading = "Cluster")]
+    pub output: Option<Listing>,
+    /// Show the contents of the Secrets of an application, and everything else that is masked otherwise.
+    #[arg(long, help_heading = "Cluster")]
+    pub show_secrets: bool,
+    /// The cluster of an application.
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+impl Render {
+    /// Whether a flag is given that only a local rendering can follow.
+    #[must_use]
+    pub fn has_local_flags(&self) -> bool {
+        let lists = [
+            &self.set,
+            &self.set_string,
+            &self.set_json,
+            &self.set_file,
+            &self.set_literal,
+            &self.api_versions,
+            &self.show_only,
+        ];
+        let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.random];
+        lists.iter().any(|list| !list.is_empty())
+            || switches.contains(&true)
+            || !self.values.is_empty()
+            || self.name.is_some()
+            || self.kube_version.is_some()
+    }
 }
 
 /// `barbless plan`

@@ -23,6 +23,7 @@ use crate::notice::Notice;
 mod bindings;
 mod health;
 mod hooks;
+pub(crate) mod inspect;
 pub mod instance;
 pub(crate) mod jq;
 mod library;
@@ -53,6 +54,8 @@ const SLEEP_MAX: Duration = Duration::from_secs(30);
 /// A running application.
 #[derive(Debug, Clone)]
 pub struct Handle {
+    /// Weak: a handle does not keep the package and the snapshots of a loop that has ended.
+    context: std::sync::Weak<Context>,
     events: mpsc::Sender<Event>,
     state: State,
     objects: Arc<AtomicUsize>,
@@ -138,6 +141,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
         drop(writer);
     });
     let stop = CancellationToken::new();
+    let inspected = Arc::downgrade(&context);
     let driver = Driver {
         context,
         state,
@@ -150,7 +154,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
         _exported: exported,
     };
     tokio::spawn(driver.run());
-    Handle { events, state: shown, objects, stop, told }
+    Handle { context: inspected, events, state: shown, objects, stop, told }
 }
 
 /// What performers of effects work with.

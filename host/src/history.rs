@@ -1,4 +1,4 @@
-//! `barbless runs` and `barbless logs`: what has run, from the records of a data folder.
+//! `barbless runs` and `barbless logs`: what has run, from the records of a data folder or of the operator.
 //!
 //! Guests, packages and the cluster have a say in nearly every text, so control characters are escaped; what is secret is
 //! masked unless it is asked for.
@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use barbless_domain::hook::{Change, Trigger};
-use barbless_domain::run::{RunEnd, RunRecord, SnapshotOutline};
+use barbless_domain::run::{RunEnd, RunRecord};
 use serde_json::{Value, json};
 
 use crate::app;
-use crate::cli::{Listing, Logs, Runs};
+use crate::cli::{Listing, Logs, Runs, Selection};
+use crate::debug::{self, Options, list, text_of};
 use crate::driver;
-use crate::plan::secrets::Secrets;
 use crate::report::{Exit, Report, printable};
 use crate::runs::{Archive, RunsError, shown};
 
@@ -24,15 +24,13 @@ const NAMES_MAX: usize = 20;
 struct Wanted<'a> {
     namespace: Option<&'a str>,
     application: Option<&'a str>,
-    hook: Option<&'a str>,
 }
 
 impl Wanted<'_> {
     /// An application that was named has records, whatever else is wanted of them.
     fn is_there(&self, records: &[RunRecord]) -> Result<(), Report> {
         let Some(application) = self.application else { return Ok(()) };
-        let of_it = Wanted { hook: None, ..*self };
-        if records.iter().any(|record| of_it.has(record)) {
+        if records.iter().any(|record| self.has(record)) {
             return Ok(());
         }
         let names: BTreeSet<&str> = records.iter().map(|record| record.application.as_str()).collect();
@@ -48,8 +46,7 @@ impl Wanted<'_> {
     fn has(&self, record: &RunRecord) -> bool {
         let (namespace, name) = record.application.split_once('.').unwrap_or(("", &record.application));
         self.namespace.is_none_or(|wanted| wanted == namespace)
-            && self.application.is_none_or(|wanted| wanted == record.application || wanted == name)
-            && self.hook.is_none_or(|wanted| wanted == record.hook)
+            && self.application.is_none_or(|wanted| wanted.replace('/', ".") == record.application || wanted == name)
     }
 }
 
@@ -103,36 +100,79 @@ pub(crate) fn find(archive: &Archive, run: u64) -> Result<RunRecord, Report> {
 /// # Errors
 /// A report for the user.
 pub(crate) fn runs(args: &Runs) -> Result<Exit, Report> {
-    let archive = open(&args.selection.data_dir)?;
-    if let Some(run) = number(args.what.as_deref()) {
-        return describe(args, &archive, &find(&archive, run)?);
-    }
-    let wanted = Wanted {
-        namespace: args.selection.namespace.as_deref(),
-        application: args.what.as_deref(),
-        hook: args.selection.hook.as_deref(),
-    };
-    let mut records = archive.records().map_err(|error| report(&error))?;
-    wanted.is_there(&records)?;
-    records.retain(|record| wanted.has(record) && (!args.failed || record.end.is_failure()));
-    let mut rows = Vec::with_capacity(records.len());
-    for record in &records {
-        rows.push(summary(record, archive.has_input(record).map_err(|error| report(&error))?, args.show_secrets));
-    }
+    let (application, options) = selected(args.what.as_deref(), &args.selection);
+    let options = Options { show_secrets: args.show_secrets, failed: args.failed, ..options };
+    let is_one = options.run.is_some();
+    let mut rows = documents(&args.selection, application, options, false)?;
+    let document = if is_one { rows.pop().unwrap_or_default() } else { json!({ "items": rows }) };
     match args.output {
-        Listing::Json => print_json(&json!({ "items": rows }))?,
-        Listing::Yaml => app::print(&app::yaml(&json!({ "items": rows }))?)?,
-        Listing::Table | Listing::Wide if records.is_empty() => {
-            tell("no runs found");
-        }
-        Listing::Table => app::print(&table(&records, &rows, false, !args.no_headers))?,
-        Listing::Wide => app::print(&table(&records, &rows, true, !args.no_headers))?,
+        Listing::Json => print_json(&document)?,
+        Listing::Yaml => app::print(&app::yaml(&document)?)?,
+        _ if is_one => app::print(&description(&document))?,
+        _ if rows.is_empty() => tell("no runs found"),
+        output => app::print(&table(&rows, output == Listing::Wide, !args.no_headers))?,
     }
     Ok(Exit::Ok)
 }
 
+/// The application that was named, and which of its runs.
+fn selected<'a>(what: Option<&'a str>, selection: &Selection) -> (Option<&'a str>, Options) {
+    let options = Options { run: number(what).or(selection.run), hook: selection.hook.clone(), ..Options::default() };
+    (what.filter(|_| number(what).is_none()), options)
+}
+
+/// Whether a record is among those that are asked for. A number says it all.
+pub(crate) fn is_selected(record: &RunRecord, options: &Options) -> bool {
+    match options.run {
+        Some(run) => run == record.id,
+        None => {
+            options.hook.as_ref().is_none_or(|hook| *hook == record.hook)
+                && (!options.failed || record.end.is_failure())
+        }
+    }
+}
+
+/// One document for each run, or for each log line; the operator makes the same of its records.
+fn documents(
+    selection: &Selection,
+    application: Option<&str>,
+    options: Options,
+    logs: bool,
+) -> Result<Vec<Value>, Report> {
+    let Some(data_dir) = selection.data_dir.as_ref().filter(|_| !selection.connection.is_given()) else {
+        return app::runtime()?.block_on(debug::records(selection, application, options, logs));
+    };
+    let archive = open(data_dir)?;
+    let records = match options.run {
+        Some(run) => vec![find(&archive, run)?],
+        None => {
+            let wanted = Wanted { namespace: selection.namespace.as_deref(), application };
+            let mut records = archive.records().map_err(|error| report(&error))?;
+            wanted.is_there(&records)?;
+            records.retain(|record| wanted.has(record) && is_selected(record, &options));
+            records
+        }
+    };
+    let mut documents = Vec::new();
+    for record in &records {
+        if logs {
+            documents.extend(log_entries(record, options.show_secrets));
+        } else {
+            let has_input = archive.has_input(record).map_err(|error| report(&error))?;
+            documents.push(run_document(record, Some(has_input), &options));
+        }
+    }
+    keep_tail(&mut documents, options.tail);
+    Ok(documents)
+}
+
+/// Keeps the last so many.
+pub(crate) fn keep_tail(documents: &mut Vec<Value>, tail: Option<usize>) {
+    documents.drain(..tail.map_or(0, |tail| documents.len().saturating_sub(tail)));
+}
+
 /// One line for people, on standard error.
-fn tell(text: &str) {
+pub(crate) fn tell(text: &str) {
     // Standard error may be closed; nothing depends on it.
     let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{text}\n"));
 }
@@ -148,13 +188,14 @@ pub(crate) fn moment(unix_ms: u64) -> String {
 }
 
 /// A record without its contents.
-fn summary(record: &RunRecord, has_input: bool, show_secrets: bool) -> Value {
+fn summary(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) -> Value {
     let secrets = shown::secrets_of(record, show_secrets);
     let mut document = json!({
         "run": record.id,
         "application": record.application,
         "hook": record.hook,
         "trigger": trigger_of(&record.trigger),
+        "binding": record.trigger.as_str(),
         "attempt": record.attempt,
         "started": moment(record.started_unix_ms),
         "result": record.end.reason(),
@@ -183,7 +224,7 @@ fn trigger_of(trigger: &Trigger) -> Value {
     }
 }
 
-fn table(records: &[RunRecord], rows: &[Value], wide: bool, headers: bool) -> String {
+fn table(rows: &[Value], wide: bool, headers: bool) -> String {
     let mut table = plain_table();
     if headers {
         let mut names = vec!["RUN", "STARTED", "APPLICATION", "HOOK", "TRIGGER", "RESULT", "DURATION"];
@@ -192,26 +233,18 @@ fn table(records: &[RunRecord], rows: &[Value], wide: bool, headers: bool) -> St
         }
         table.set_header(names);
     }
-    for (record, row) in records.iter().zip(rows) {
-        let mut cells = vec![
-            record.id.to_string(),
-            moment(record.started_unix_ms),
-            record.application.clone(),
-            record.hook.clone(),
-            record.trigger.as_str().to_owned(),
-            record.end.reason().to_owned(),
-            milliseconds(record.usage.wall_us),
-        ];
+    for row in rows {
+        let usage = &row["usage"];
+        let mut cells =
+            Vec::from(["run", "started", "application", "hook", "binding", "result"].map(|it| word(&row[it])));
+        cells.push(milliseconds(&usage["wallUs"]));
         if wide {
-            let yes = row["replayable"] == true;
+            cells.extend(["attempt", "operations", "valuesChanges"].map(|it| word(&row[it])));
             cells.extend([
-                record.attempt.to_string(),
-                record.operations.len().to_string(),
-                record.values.len().to_string(),
-                milliseconds(record.usage.cpu_us),
-                format!("{} KiB", record.usage.memory_bytes / 1024),
-                if yes { "yes" } else { "no" }.to_owned(),
-                record.component.chars().take(19).collect(),
+                milliseconds(&usage["cpuUs"]),
+                kibibytes(&usage["memoryBytes"]),
+                row["replayable"].as_bool().map_or("-", |yes| if yes { "yes" } else { "no" }).to_owned(),
+                text_of(&row["component"]).chars().take(19).collect(),
             ]);
         }
         table.add_row(cells.iter().map(|cell| printable(cell, false)));
@@ -219,7 +252,7 @@ fn table(records: &[RunRecord], rows: &[Value], wide: bool, headers: bool) -> St
     lines(&table)
 }
 
-fn plain_table() -> comfy_table::Table {
+pub(crate) fn plain_table() -> comfy_table::Table {
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::NOTHING);
     table
@@ -230,14 +263,30 @@ fn lines(table: &comfy_table::Table) -> String {
     table.to_string().lines().map(|line| format!("{}\n", line.trim())).collect()
 }
 
-fn milliseconds(us: u64) -> String {
+fn milliseconds(us: &Value) -> String {
+    let us = us.as_u64().unwrap_or_default();
     format!("{}.{:03} ms", us / 1000, us % 1000)
 }
 
-fn describe(args: &Runs, archive: &Archive, record: &RunRecord) -> Result<Exit, Report> {
-    let has_input = archive.has_input(record).map_err(|error| report(&error))?;
-    let secrets = shown::secrets_of(record, args.show_secrets);
-    let mut document = summary(record, has_input, args.show_secrets);
+fn kibibytes(bytes: &Value) -> String {
+    format!("{} KiB", bytes.as_u64().unwrap_or_default() / 1024)
+}
+
+/// A text without its quotes, or a number.
+fn word(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// A record: whole if it was asked for by its number, else its summary.
+pub(crate) fn run_document(record: &RunRecord, has_input: Option<bool>, options: &Options) -> Value {
+    let mut document = summary(record, has_input, options.show_secrets);
+    if options.run.is_none() {
+        return document;
+    }
+    let secrets = shown::secrets_of(record, options.show_secrets);
+    if let Some(hint) = driver::hint_of(&record.end) {
+        document["hint"] = json!(secrets.mask_text(&hint));
+    }
     document["instance"] = json!(record.input.instance);
     document["snapshots"] = json!(record.input.snapshots);
     if let Some(error) = shown::error(&record.end) {
@@ -248,8 +297,14 @@ fn describe(args: &Runs, archive: &Archive, record: &RunRecord) -> Result<Exit, 
         document["backtrace"] = backtrace.iter().map(|frame| json!(secrets.mask_text(frame))).collect();
     }
     let operations = record.operations.iter().map(|(operation, result)| {
+        let summary = secrets.mask_text(&format!("{operation}: {result}"));
+        let of_secret = operation.target.gvk.kind == "Secret";
         let (_, operation) = shown::masked_operations(&secrets, None, Some(&shown::operation(operation)));
         let mut operation = operation.unwrap_or_default();
+        operation["summary"] = json!(summary);
+        if let Some(program) = operation.get_mut("program") {
+            *program = if of_secret { secrets.mask_all(program) } else { json!(secrets.mask_text(text_of(program))) };
+        }
         if let (Value::Object(operation), Ok(Value::Object(result))) = (&mut operation, serde_json::to_value(result)) {
             operation.extend(result.into_iter().map(|(key, value)| match value {
                 Value::String(text) => (key, Value::String(secrets.mask_text(&text))),
@@ -263,68 +318,86 @@ fn describe(args: &Runs, archive: &Archive, record: &RunRecord) -> Result<Exit, 
     document["values"] = changes.collect();
     document["metrics"] = record.metrics.iter().map(|one| shown::measurement(one, &secrets)).collect();
     document["log"] = record.log.iter().map(|line| json!(secrets.mask_text(&line.to_string()))).collect();
-    match args.output {
-        Listing::Json => print_json(&document)?,
-        Listing::Yaml => app::print(&app::yaml(&document)?)?,
-        Listing::Table | Listing::Wide => app::print(&description(record, has_input, &secrets))?,
-    }
-    Ok(Exit::Ok)
+    document
 }
 
-fn description(record: &RunRecord, has_input: bool, secrets: &Secrets) -> String {
+fn description(run: &Value) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: &str| {
-        text.push_str(&printable(format!("{name:<14}{}", secrets.mask_text(value)).trim_end(), false));
+        text.push_str(&printable(format!("{name:<14}{value}").trim_end(), false));
         text.push('\n');
     };
-    line("run", &record.id.to_string());
-    line("application", &record.application);
-    let instance = &record.input.instance;
-    line("package", &format!("{} {}", instance.package_name, instance.package_version));
-    line("hook", &record.hook);
-    let trigger = match &record.trigger {
-        Trigger::Events(changes) => format!("event ({} changes)", changes.len()),
-        trigger => trigger.as_str().to_owned(),
+    let field = |name: &str| word(&run[name]);
+    let (instance, usage) = (&run["instance"], &run["usage"]);
+    line("run", &field("run"));
+    line("application", &field("application"));
+    line("package", &format!("{} {}", word(&instance["packageName"]), word(&instance["packageVersion"])));
+    line("hook", &field("hook"));
+    let changes = run["trigger"]["events"].as_array().map(|it| format!(" ({} changes)", it.len())).unwrap_or_default();
+    line("trigger", &format!("{}{changes}, attempt {}", field("binding"), field("attempt")));
+    line("started", &field("started"));
+    let message = run["message"].as_str().map(|message| format!(": {message}")).unwrap_or_default();
+    line("result", &format!("{}{message}", field("result")));
+    if let Some(hint) = run["hint"].as_str() {
+        line("help", hint);
+    }
+    for frame in list(&run["backtrace"]) {
+        line("", text_of(frame));
+    }
+    line("took", &format!("{}, {} of CPU time", milliseconds(&usage["wallUs"]), milliseconds(&usage["cpuUs"])));
+    line("memory", &format!("{}, {} host calls", kibibytes(&usage["memoryBytes"]), usage["hostCalls"]));
+    line("component", &field("component"));
+    let replay = match run["replayable"].as_bool() {
+        Some(true) => " (kept: barbless replay can run it again)",
+        Some(false) => " (not kept: too large, or made room)",
+        None => "",
     };
-    line("trigger", &format!("{trigger}, attempt {}", record.attempt));
-    line("started", &moment(record.started_unix_ms));
-    let message = if record.end.is_ok() { String::new() } else { format!(": {}", record.end) };
-    line("result", &format!("{}{message}", record.end.reason()));
-    if let Some(hint) = driver::hint_of(&record.end) {
-        line("help", &hint);
-    }
-    if let RunEnd::Trap { backtrace, .. } = &record.end {
-        for frame in backtrace {
-            line("", frame);
-        }
-    }
-    let usage = &record.usage;
-    line("took", &format!("{}, {} of CPU time", milliseconds(usage.wall_us), milliseconds(usage.cpu_us)));
-    line("memory", &format!("{} KiB, {} host calls", usage.memory_bytes / 1024, usage.host_calls));
-    line("component", &record.component);
-    let replay = if has_input { "kept: barbless replay can run it again" } else { "not kept: too large, or made room" };
-    line("input", &format!("{} ({replay})", record.input_digest));
-    for (binding, snapshot) in &record.input.snapshots {
-        let what = match snapshot {
-            SnapshotOutline::Ready { objects, bytes, .. } => format!("{objects} objects, {bytes} bytes"),
-            SnapshotOutline::NotSynchronised { not_synchronised } => format!("not synchronised: {not_synchronised}"),
+    line("input", &format!("{}{replay}", field("inputDigest")));
+    for (binding, snapshot) in run["snapshots"].as_object().into_iter().flatten() {
+        let what = match snapshot["notSynchronised"].as_str() {
+            None => format!("{} objects, {} bytes", snapshot["objects"], snapshot["bytes"]),
+            Some(why) => format!("not synchronised: {why}"),
         };
         line("snapshot", &format!("{binding}: {what}"));
     }
-    for (operation, result) in &record.operations {
-        line("operation", &format!("{operation}: {result}"));
+    for operation in list(&run["operations"]) {
+        line("operation", text_of(&operation["summary"]));
     }
-    for change in &record.values {
+    for change in list(&run["values"]) {
         // The value is in -o yaml, masked unless it is asked for.
-        line("values", &format!("{} {}", if change.value.is_some() { "set" } else { "remove" }, change.pointer));
+        let verb = if change["set"].is_string() { "set" } else { "remove" };
+        line("values", &format!("{verb} {}", text_of(&change[verb])));
     }
-    for one in &record.metrics {
-        line("metric", &format!("{} = {}", one.name, one.value));
+    for one in list(&run["metrics"]) {
+        line("metric", &format!("{} = {}", text_of(&one["name"]), one["value"]));
     }
-    for one in &record.log {
-        line("log", &one.to_string());
+    for one in list(&run["log"]) {
+        line("log", text_of(one));
     }
     text
+}
+
+/// The log lines of a run.
+pub(crate) fn log_entries(record: &RunRecord, show_secrets: bool) -> Vec<Value> {
+    let secrets = shown::secrets_of(record, show_secrets);
+    let entry = |level: &str, message: &str, fields: Value, source: &str| {
+        json!({
+            "run": record.id, "application": record.application, "hook": record.hook,
+            "started": moment(record.started_unix_ms), "source": source, "level": level,
+            "message": secrets.mask_text(message), "fields": fields,
+        })
+    };
+    let mut entries = Vec::new();
+    for line in &record.log {
+        let fields = line.fields.iter().map(|(name, value)| (secrets.mask_text(name), secrets.mask_text(value)));
+        entries.push(entry(line.level.as_str(), &line.message, fields.collect(), "hook"));
+    }
+    if record.end.is_failure() {
+        // What the hook could not log any more.
+        let message = format!("[{}] {}", record.end.reason(), record.end);
+        entries.push(entry("error", &message, json!({}), "host"));
+    }
+    entries
 }
 
 /// `barbless logs`
@@ -332,47 +405,9 @@ fn description(record: &RunRecord, has_input: bool, secrets: &Secrets) -> String
 /// # Errors
 /// A report for the user.
 pub(crate) fn logs(args: &Logs) -> Result<Exit, Report> {
-    let archive = open(&args.selection.data_dir)?;
-    let wanted = Wanted {
-        namespace: args.selection.namespace.as_deref(),
-        application: args.what.as_deref(),
-        hook: args.selection.hook.as_deref(),
-    };
-    let records = match number(args.what.as_deref()) {
-        Some(run) => vec![find(&archive, run)?],
-        None => {
-            let mut records = archive.records().map_err(|error| report(&error))?;
-            wanted.is_there(&records)?;
-            records.retain(|record| wanted.has(record));
-            records
-        }
-    };
-    let mut entries: Vec<Value> = Vec::new();
-    for record in &records {
-        let secrets = shown::secrets_of(record, args.show_secrets);
-        let entry = |level: &str, message: &str, fields: Value, source: &str| {
-            json!({
-                "run": record.id, "application": record.application, "hook": record.hook,
-                "started": moment(record.started_unix_ms), "source": source, "level": level,
-                "message": secrets.mask_text(message), "fields": fields,
-            })
-        };
-        for line in &record.log {
-            let fields: serde_json::Map<String, Value> = line
-                .fields
-                .iter()
-                .map(|(name, value)| (secrets.mask_text(name), json!(secrets.mask_text(value))))
-                .collect();
-            entries.push(entry(line.level.as_str(), &line.message, Value::Object(fields), "hook"));
-        }
-        if record.end.is_failure() {
-            // What the hook could not log any more.
-            let message = format!("[{}] {}", record.end.reason(), record.end);
-            entries.push(entry("error", &message, json!({}), "host"));
-        }
-    }
-    let skipped = args.tail.map_or(0, |tail| entries.len().saturating_sub(tail));
-    let entries = entries.split_off(skipped);
+    let (application, options) = selected(args.what.as_deref(), &args.selection);
+    let options = Options { show_secrets: args.show_secrets, tail: args.tail, ..options };
+    let entries = documents(&args.selection, application, options, true)?;
     let mut text = String::new();
     for entry in &entries {
         match args.output {

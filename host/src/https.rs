@@ -88,12 +88,34 @@ impl Server {
         ])
     }
 
-    /// Serves and rotates certificates until `stop`; requests under way then have a few seconds to end. Bodies are read,
-    /// within bounds, before the router sees a request.
-    pub async fn serve(self, router: axum::Router, stop: CancellationToken) {
-        tokio::select! {
-            () = Box::pin(self.certificates.maintain()) => {}
-            () = connections::serve(self.listener, self.acceptor, router, stop) => {}
+    /// Serves, and rotates certificates. Bodies are read, within bounds, before the router sees a request.
+    #[must_use]
+    pub fn spawn(self, router: axum::Router) -> Serving {
+        let stop = CancellationToken::new();
+        let serving = connections::serve(self.listener, self.acceptor, router, stop.clone());
+        let task = tokio::spawn(async move {
+            tokio::select! {
+                () = Box::pin(self.certificates.maintain()) => {}
+                () = serving => {}
+            }
+        });
+        Serving { stop: stop.drop_guard(), task }
+    }
+}
+
+/// A server that runs until this is dropped.
+#[derive(Debug)]
+pub struct Serving {
+    stop: tokio_util::sync::DropGuard,
+    task: tokio::task::JoinHandle<()>,
+}
+
+impl Serving {
+    /// Closes the port and gives requests under way a few seconds to end.
+    pub async fn drain(self) {
+        drop(self.stop);
+        if let Err(error) = self.task.await {
+            tracing::error!(%error, "the HTTPS server ended in a panic: this is a bug of the host");
         }
     }
 }

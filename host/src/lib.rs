@@ -13,6 +13,7 @@ pub mod operator;
 pub mod build;
 pub mod bundle;
 pub mod catalogue;
+pub mod debug;
 mod devcluster;
 mod fixtures;
 mod history;

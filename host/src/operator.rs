@@ -17,7 +17,7 @@ use crate::metrics::Metrics;
 use crate::notice::Notices;
 use crate::report::{Exit, Report};
 use crate::runs::RunLog;
-use crate::{app, cli};
+use crate::{app, cli, https};
 
 mod config;
 mod election;
@@ -69,6 +69,7 @@ pub struct Operator {
     shared: Arc<Shared>,
     /// None of them ends; they go with the operator.
     tasks: JoinSet<()>,
+    https: Option<https::Serving>,
 }
 
 /// Runs the command.
@@ -98,13 +99,18 @@ fn allow_many_connections() {
     }
 }
 
+/// What the HTTPS server of every replica serves.
+fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
+    crate::debug::api::router(Arc::clone(shared))
+}
+
 impl Operator {
     /// Checks that it can work, and begins to watch.
     ///
     /// # Errors
     /// If its configuration is not valid, its data folder is not usable, or the cluster does not answer or has no
     /// Applications.
-    pub async fn start(client: kube::Client, sandbox: Sandbox, config: Config) -> Result<Self, Report> {
+    pub async fn start(client: kube::Client, sandbox: Sandbox, mut config: Config) -> Result<Self, Report> {
         let cluster = Cluster::new(client);
         let fleet = Fleet::new(surroundings::first(&cluster, &config).await?);
         let runs = match &config.data_dir {
@@ -113,6 +119,10 @@ impl Operator {
             })?,
             None => RunLog::in_memory(),
         };
+        let https = https::Server::bind(&config.https, &cluster, &config.namespace).await?;
+        config.lease_annotations.extend(https.iter().flat_map(https::Server::lease_annotations));
+        // Port 0 has become a number.
+        config.https.secure_listen = https.as_ref().map(https::Server::address);
         let fence = Fence::default();
         let services = Arc::new(Services {
             cluster: cluster.fenced(&fence),
@@ -133,7 +143,8 @@ impl Operator {
         tasks.spawn(fleet::watch_applications(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_file(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_version(Arc::clone(&shared)));
-        Ok(Self { shared, tasks })
+        let https = https.map(|server| server.spawn(secure_routes(&shared)));
+        Ok(Self { https, shared, tasks })
     }
 
     /// What its parts work with.
@@ -148,6 +159,14 @@ impl Operator {
     /// # Errors
     /// `LeaseLost`; nothing is written after that. `LeaseUnusable` if it can never be had.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
+        Box::pin(self.work(shutdown)).await?;
+        if let Some(https) = self.https.take() {
+            https.drain().await;
+        }
+        Ok(())
+    }
+
+    async fn work(&mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
         let shared = Arc::clone(&self.shared);
         let election = Election::new(&shared);
         let broken = || Report::new("InternalError", "a task of the operator ended: this is a bug of the host");

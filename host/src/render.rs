@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::{MANIFEST, Package};
 use barbless_domain::queue::Time;
@@ -36,6 +37,9 @@ const KUBE_VERSION: &str = "v1.37.0";
 /// # Errors
 /// A report for the user.
 pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
+    if let Some(id) = application(args)? {
+        return app::runtime()?.block_on(crate::debug::render(args, id));
+    }
     let rendered = match kind(&args.package)? {
         Kind::Package => package(args)?,
         Kind::Chart => chart(args)?,
@@ -56,6 +60,23 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     })?;
     app::print(&text)?;
     Ok(Exit::Ok)
+}
+
+/// The application that is meant. `a/b` can be a path too; one that exists wins unless a flag of a cluster is given.
+fn application(args: &Render) -> Result<Option<ApplicationId>, Report> {
+    let parts = args.package.to_str().and_then(|text| text.split_once('/')).filter(|_| !args.has_local_flags());
+    let id = parts.and_then(|(namespace, name)| ApplicationId::new(namespace, name).ok());
+    if !args.connection.is_given() && args.output.is_none() && !args.show_secrets {
+        return Ok(id.filter(|_| !args.package.exists()));
+    }
+    id.map(Some).ok_or_else(|| {
+        Report::new(
+            "BadArguments",
+            "the flags of a cluster go with NAMESPACE/NAME, and with no flag of a local rendering",
+        )
+        .hint("to see what other settings would do in a cluster, use barbless plan")
+        .exit(Exit::Usage)
+    })
 }
 
 enum Kind {

@@ -4,6 +4,7 @@
 //! they have the namespace of the test for their Lease and their Applications.
 
 mod api;
+mod debug;
 mod election;
 mod isolation;
 mod killed;

@@ -1,5 +1,6 @@
 //! Application objects: seen, marked, shown.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::event::{Desired, Failure, Recorded, RefusedRequest};
@@ -364,6 +365,25 @@ impl Cluster {
         let changed =
             self.change(id, |live| (annotation(live, name) == Some(old)).then(|| json!({"annotations": {name: new}})));
         Ok(changed.await? == Some(true))
+    }
+
+    /// Sets or removes the annotations that `change` makes of the requests that an Application has; a request that somebody
+    /// else makes meanwhile is not lost. Gives what was written; nothing if there is no such Application.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer, or another writer wins each of several races.
+    pub async fn change_requests(
+        &self,
+        id: &ApplicationId,
+        change: impl Fn(Requests) -> BTreeMap<&'static str, Option<String>> + Sync,
+    ) -> Result<Option<BTreeMap<&'static str, Option<String>>>, Error> {
+        let mut written = BTreeMap::new();
+        let changed = self.change(id, |live| {
+            let annotations = serde_json::from_value(live["metadata"]["annotations"].clone()).unwrap_or_default();
+            written = change(Requests::of(&annotations));
+            Some(json!({"annotations": written}))
+        });
+        Ok(changed.await?.map(|_| written))
     }
 
     /// Makes sure that the [`FINALIZER`] is on an Application. Says whether it had to be added.

@@ -12,6 +12,7 @@ use barbless_domain::identity::Gvk;
 
 mod application;
 pub mod crd;
+mod diagnosis;
 mod discovery;
 mod error;
 mod event;
@@ -36,6 +37,7 @@ mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
+pub use diagnosis::LeaseHolder;
 pub use discovery::Resource;
 pub use error::{ApiError, Cause, ConflictingField, Error, FieldConflict};
 pub use event::EventType;

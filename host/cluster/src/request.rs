@@ -41,7 +41,7 @@ impl Target<'_> {
 }
 
 /// Refuses what would lead a URL to another object.
-fn check_segment(part: &str) -> Result<(), &'static str> {
+pub(crate) fn check_segment(part: &str) -> Result<(), &'static str> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':' | '@' | '+' | '=');
     if part == "." || part == ".." || part.len() > 253 || !part.chars().all(plain) {
         return Err("the name has characters that no object has");

@@ -24,6 +24,7 @@ use crate::status::{Facts, Status};
 mod acts;
 mod answers;
 mod hooks;
+pub mod inspect;
 mod operations;
 mod task;
 #[cfg(test)]

@@ -645,7 +645,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 }
 
 /// What is being done now, in words.
-fn progress(app: &App) -> String {
+pub(crate) fn progress(app: &App) -> String {
     let Some(head) = app.lifecycle().head() else { return "waiting for work".to_owned() };
     let hook = |stage: Stage| format!("running {} hooks", stage.as_str());
     match &head.task {

@@ -20,15 +20,24 @@ pub enum Listing {
 /// Which of the recorded runs.
 #[derive(Debug, Args)]
 pub struct Selection {
-    /// Folder in which `barbless dev --data-dir` keeps its records.
+    /// Folder in which `barbless dev --data-dir` keeps its records; without it, the operator of the cluster is asked.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
-    pub data_dir: PathBuf,
+    pub data_dir: Option<PathBuf>,
     /// Only applications of this namespace.
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
     /// Only runs of this hook.
     #[arg(long, value_name = "HOOK")]
     pub hook: Option<String>,
+    /// Only the run of this number.
+    #[arg(long, value_name = "RUN")]
+    pub run: Option<u64>,
+    /// Applications of all namespaces of the cluster, not only of that of the context.
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    pub all_namespaces: bool,
+    /// The cluster; one that is named here goes before --data-dir.
+    #[command(flatten)]
+    pub connection: super::Connection,
 }
 
 /// `barbless runs`
@@ -38,7 +47,7 @@ pub struct Selection {
                         that keeps its records in the same folder."
 )]
 pub struct Runs {
-    /// The number of a run, to describe it; or an application, as `NAME` or `NAMESPACE.NAME`, to list its runs.
+    /// The number of a run, to describe it; or an application, as `NAME` or `NAMESPACE/NAME`, to list its runs.
     #[arg(value_name = "RUN|APPLICATION")]
     pub what: Option<String>,
     /// Which runs.
@@ -65,7 +74,7 @@ pub struct Runs {
                         document."
 )]
 pub struct Logs {
-    /// The number of a run, or an application, as `NAME` or `NAMESPACE.NAME`; everything unless given.
+    /// The number of a run, or an application, as `NAME` or `NAMESPACE/NAME`; everything unless given.
     #[arg(value_name = "RUN|APPLICATION")]
     pub what: Option<String>,
     /// Which runs.

@@ -39,6 +39,9 @@ pub struct Operator {
     /// Keep bundles, compiled components and run records in this folder.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
+    /// The HTTPS server.
+    #[command(flatten)]
+    pub https: super::Https,
     /// Apply the custom resource definitions at the start.
     #[arg(long)]
     pub install_crds: bool,

@@ -22,7 +22,7 @@ fn router() -> axum::Router {
     axum::Router::new().fallback(async || "hello")
 }
 
-async fn replica(cluster: &Cluster) -> SocketAddr {
+async fn replica(cluster: &Cluster) -> (SocketAddr, Serving) {
     let args = cli::Https {
         secure_listen: Some(([127, 0, 0, 1], 0).into()),
         webhook_configuration: Some("hooks".to_owned()),
@@ -31,9 +31,7 @@ async fn replica(cluster: &Cluster) -> SocketAddr {
         advertise_address: None,
     };
     let server = Server::bind(&args, cluster, "default").await.unwrap().unwrap();
-    let address = server.address();
-    tokio::spawn(server.serve(router(), CancellationToken::new()));
-    address
+    (server.address(), server.spawn(router()))
 }
 
 /// Whether a client that trusts this bundle gets an answer.
@@ -70,7 +68,8 @@ async fn next_bundle(cluster: &Cluster, replicas: (SocketAddr, SocketAddr), old:
 #[tokio::test]
 async fn replicas_share_a_certificate_and_repair_the_secret_and_the_ca_bundle() {
     let (_devcluster, cluster, _) = cluster().await;
-    let replicas = tokio::join!(replica(&cluster), replica(&cluster));
+    let (one, other) = tokio::join!(replica(&cluster), replica(&cluster));
+    let replicas = (one.0, other.0);
     let webhooks = json!({
         "apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
         "metadata": {"name": "hooks"},

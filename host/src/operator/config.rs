@@ -21,6 +21,8 @@ pub struct Config {
     pub process: String,
     /// What it writes on the Lease while it holds it.
     pub lease_annotations: BTreeMap<String, String>,
+    /// Its HTTPS server.
+    pub https: cli::Https,
     /// The intervals of the election.
     pub timing: Timing,
     /// The namespace of its Applications; all if absent.
@@ -58,6 +60,7 @@ impl Config {
             identity: args.identity.clone().unwrap_or_else(|| format!("barbless-{process}")),
             process,
             lease_annotations: BTreeMap::new(),
+            https: args.https.clone(),
             timing: Timing { lease: args.lease_duration },
             watch_namespace: args.watch_namespace.clone(),
             file: args.config.clone(),

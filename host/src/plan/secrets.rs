@@ -108,6 +108,12 @@ impl Secrets {
         self.mask(before, after, &[Place::SecretNames])
     }
 
+    /// Something of which all is secret: only its shape is left.
+    #[must_use]
+    pub(crate) fn mask_all(&self, value: &Value) -> Value {
+        self.mask(None, Some(value), &[Place::Path(Vec::new())]).1.unwrap_or_default()
+    }
+
     /// A message or a log line, ready to be shown.
     #[must_use]
     pub(crate) fn mask_text(&self, text: &str) -> String {

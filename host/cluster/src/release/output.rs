@@ -3,14 +3,13 @@
 //! That is for people, and nothing hangs on it: what cannot be had is said instead.
 
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::{OUTPUT_LINES, Speaker, last_words, shows_output_of_failure, speakers};
-use kube::api::LogParams;
+use barbless_domain::release::{last_words, shows_output_of_failure, speakers};
 use serde_json::Value;
 
 use super::Run;
 use super::pods::troubles;
 use crate::error::Error;
-use crate::limits::{OUTPUT_BYTES, OUTPUT_WAIT};
+use crate::limits::OUTPUT_WAIT;
 use crate::request::metadata;
 
 impl Run<'_> {
@@ -23,7 +22,8 @@ impl Run<'_> {
         let asking = async {
             let mut said = String::new();
             for speaker in speakers(&self.pods_of(target, uid).await?) {
-                let output = self.log(target, &speaker).await?;
+                let output =
+                    self.cluster.container_log(&target.namespace, &speaker.pod, &speaker.container, false).await?;
                 if let Some(words) = last_words(&output) {
                     said.push_str(&format!("; Pod {}, container {} said: {words}", speaker.pod, speaker.container));
                 }
@@ -59,19 +59,5 @@ impl Run<'_> {
             owners.is_some_and(|owners| owners.iter().any(is_owner))
         });
         Ok(pods)
-    }
-
-    async fn log(&self, target: &ObjectRef, speaker: &Speaker) -> Result<String, Error> {
-        let what = || format!("output of Pod {}/{}", target.namespace, speaker.pod);
-        let path = format!("/api/v1/namespaces/{}/pods", target.namespace);
-        let parameters = LogParams {
-            container: Some(speaker.container.clone()),
-            tail_lines: i64::try_from(OUTPUT_LINES).ok(),
-            limit_bytes: Some(OUTPUT_BYTES),
-            ..LogParams::default()
-        };
-        let request = kube::api::Request::new(path).logs(&speaker.pod, &parameters);
-        let request = request.map_err(|error| Error::of("read", what(), kube::Error::BuildRequest(error)))?;
-        self.cluster.client().request_text(request).await.map_err(|error| Error::of("read", what(), error))
     }
 }

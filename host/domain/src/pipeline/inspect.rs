@@ -1,0 +1,165 @@
+//! The state of an application as documents, for `barbless queue`, `scheduler` and `dump`.
+
+use serde::Serialize;
+
+use super::{App, Task};
+use crate::event::{Failure, Workloads};
+use crate::queue::{Entry, Time};
+use crate::status::{self, Condition, StatusCondition};
+
+/// One queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct QueueView {
+    /// `<namespace>.<name>` for the lifecycle, `<namespace>.<name>/<queue>` for hooks.
+    pub name: String,
+    /// How many tasks it has.
+    pub length: usize,
+    /// The tasks, head first.
+    pub tasks: Vec<TaskView>,
+}
+
+/// One task of a queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TaskView {
+    /// Deploy, Load, Run, HookRun, …
+    pub name: &'static str,
+    /// The hook that it is at.
+    pub hook: Option<String>,
+    /// How far the head of the lifecycle is, or why a hook runs.
+    pub detail: String,
+    /// Queued, Running, Cancelling, BackOff after a failure, or Delayed for another reason such as a rate limit.
+    pub state: &'static str,
+    /// Failures so far.
+    pub failures: u32,
+    /// Seconds until it may start, if it has to wait.
+    pub retry_in_seconds: Option<u64>,
+    /// The last failure.
+    pub error: Option<Failure>,
+}
+
+impl TaskView {
+    fn of<T>(entry: &Entry<T>, name: &'static str, now: Time) -> Self {
+        let waits = entry.running.is_none() && entry.not_before > now;
+        let state = match entry {
+            Entry { cancelled: true, .. } => "Cancelling",
+            Entry { running: Some(_), .. } => "Running",
+            Entry { failures: 1.., .. } if waits => "BackOff",
+            _ if waits => "Delayed",
+            _ => "Queued",
+        };
+        Self {
+            name,
+            hook: None,
+            detail: String::new(),
+            state,
+            failures: entry.failures,
+            retry_in_seconds: waits.then(|| (entry.not_before.0 - now.0).div_ceil(1000)),
+            error: entry.failure.clone(),
+        }
+    }
+}
+
+fn name_of(task: &Task) -> &'static str {
+    match task {
+        Task::Deploy { .. } => "Deploy",
+        Task::Load { .. } => "Load",
+        Task::Switch(_) => "Switch",
+        Task::Requirements => "Requirements",
+        Task::Configure => "Configure",
+        Task::Enable(_) => "Enable",
+        Task::Run { .. } => "Run",
+        Task::Disable(_) => "Disable",
+        Task::Rollback(_) => "Rollback",
+        Task::CheckDrift => "CheckDrift",
+        Task::Remove { .. } => "Remove",
+    }
+}
+
+impl App {
+    /// Its queues, that of the lifecycle first.
+    #[must_use]
+    pub fn queue_views(&self, now: Time) -> Vec<QueueView> {
+        let queue = |name, tasks: Vec<TaskView>| QueueView { name, length: tasks.len(), tasks };
+        let mut tasks: Vec<_> = self.lifecycle.iter().map(|it| TaskView::of(it, name_of(&it.task), now)).collect();
+        if let Some(head) = tasks.first_mut() {
+            (head.hook, head.detail) = (self.next_lifecycle_hook(), status::progress(self));
+        }
+        let hooks = self.hooks.iter().map(|(name, entries)| {
+            let tasks = entries.iter().map(|entry| TaskView {
+                hook: Some(entry.task.hook.clone()),
+                detail: entry.task.trigger.as_str().to_owned(),
+                ..TaskView::of(entry, "HookRun", now)
+            });
+            queue(format!("{}/{name}", self.id), tasks.collect())
+        });
+        std::iter::once(queue(self.id.to_string(), tasks)).chain(hooks).collect()
+    }
+
+    /// Whether it may run: Loading, Scheduled, RequirementsUnmet or Removing.
+    #[must_use]
+    pub fn scheduling(&self) -> &'static str {
+        match self.unmet.as_deref() {
+            _ if self.removing => "Removing",
+            Some([]) if self.loaded.is_some() => "Scheduled",
+            Some([_, ..]) => "RequirementsUnmet",
+            _ => "Loading",
+        }
+    }
+
+    /// Whether its schedules and watches are on.
+    #[must_use]
+    pub fn is_listening(&self) -> bool {
+        self.bindings
+    }
+
+    /// When missing objects are looked for next.
+    #[must_use]
+    pub fn next_drift_check(&self) -> Option<Time> {
+        self.next_drift
+    }
+
+    /// The conditions that those of the status are derived from, under the names that Deckhouse gives them.
+    #[must_use]
+    pub fn internal_conditions(&self) -> Vec<StatusCondition> {
+        let facts = self.facts();
+        let holds = |yes: bool, otherwise: &str| if yes { Condition::True } else { Condition::no(otherwise, "") };
+        let (requirements, pending) = match self.scheduling() {
+            "Loading" => (Condition::Unknown, Condition::True),
+            state if self.unmet().is_empty() => (Condition::True, Condition::no(state, "")),
+            state => (Condition::no("RequirementsUnmet", &self.unmet().join("; ")), holds(!self.removing, state)),
+        };
+        let hooks = match facts.failing_hooks.values().next() {
+            Some(failing) if !matches!(facts.hooks, Condition::False { .. }) => {
+                Condition::no("EventHookFailed", &failing.failure.message)
+            }
+            _ => facts.hooks.clone(),
+        };
+        let scaled = match &facts.workloads {
+            Workloads::Unknown => Condition::Unknown,
+            Workloads::None | Workloads::Healthy => Condition::True,
+            Workloads::Progressing(why) => Condition::no("Reconciling", why),
+            Workloads::Degraded(why) => Condition::no("Degraded", why),
+        };
+        let conditions = [
+            ("ReadyOnFilesystem", facts.filesystem.clone()),
+            ("Loaded", facts.loaded.clone()),
+            ("RequirementsMet", requirements),
+            ("Pending", pending),
+            ("Configured", facts.configured.clone()),
+            ("HooksProcessed", hooks),
+            ("ManifestsApplied", facts.manifests.clone()),
+            ("Scaled", scaled),
+            ("MaintenanceMode", holds(facts.maintained, "Managed")),
+        ];
+        let shown = conditions.map(|(kind, condition)| {
+            let (status, reason, message) = match condition {
+                Condition::Unknown => ("Unknown", String::new(), String::new()),
+                Condition::True => ("True", String::new(), String::new()),
+                Condition::False { reason, message, .. } => ("False", reason, message),
+            };
+            StatusCondition { kind: kind.to_owned(), status: status.to_owned(), reason, message }
+        });
+        shown.into()
+    }
+}

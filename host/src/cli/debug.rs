@@ -1,0 +1,196 @@
+//! Commands that look into the applications of a cluster.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use super::{Listing, duration};
+
+/// Commands that need a kubeconfig.
+#[derive(Debug, Subcommand)]
+pub enum DebugCommand {
+    /// List the Applications of a cluster.
+    Get(Get),
+    /// Show the state, conditions and recent runs of an application.
+    Status(One),
+    /// Explain why an application is not ready, down to the hook or container, and what to run next.
+    Why(One),
+    /// Show the objects of an application with what they own, and their health.
+    Tree(One),
+    /// Show the task queues of the operator.
+    #[command(subcommand)]
+    Queue(Queue),
+    /// Show the objects that the hooks of an application see.
+    Snapshots(Snapshots),
+    /// Show which applications may run, their unmet requirements, and when their hooks are due.
+    Scheduler(Many),
+    /// Print what the operator knows of applications: internal conditions, package, grant, hooks, values.
+    #[command(mut_arg("output", |output| output.default_value("yaml")))]
+    Dump(Many),
+    /// Retry what failed at once, or reconcile an application that has nothing to do.
+    Retry(Retry),
+    /// Go on without some hooks, until --undo.
+    Skip(Skip),
+}
+
+/// Which cluster, as whom, and where its operator is.
+#[derive(Debug, Args)]
+pub struct Connection {
+    /// Kubeconfig of the cluster; that of KUBECONFIG or of the user unless given.
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
+    pub kubeconfig: Option<PathBuf>,
+    /// Context of the kubeconfig.
+    #[arg(long, value_name = "NAME", help_heading = "Cluster")]
+    pub context: Option<String>,
+    /// User to impersonate.
+    #[arg(long = "as", value_name = "USER", help_heading = "Cluster")]
+    pub as_user: Option<String>,
+    /// Group to impersonate; may be given several times.
+    #[arg(long, value_name = "GROUP", requires = "as_user", help_heading = "Cluster")]
+    pub as_group: Vec<String>,
+    /// How long the command may take; 0 for no limit.
+    #[arg(long, default_value = "60s", value_name = "DURATION", value_parser = duration, help_heading = "Cluster")]
+    pub request_timeout: Duration,
+    /// Namespace of the operator. Whoever can write to it is trusted with your token.
+    #[arg(long, env = "BARBLESS_OPERATOR_NAMESPACE", default_value = Connection::OPERATOR_NAMESPACE, value_name = "NAMESPACE", help_heading = "Cluster")]
+    pub operator_namespace: String,
+    /// Dial the leader here, for example through `kubectl port-forward`. Its certificate is still verified.
+    #[arg(long, env = "BARBLESS_OPERATOR_ADDRESS", value_name = "HOST:PORT", help_heading = "Cluster")]
+    pub operator_address: Option<String>,
+    /// File with a bearer token for the operator, if the credentials of the kubeconfig are those of a proxy.
+    #[arg(long, env = "BARBLESS_OPERATOR_TOKEN_FILE", value_name = "FILE", help_heading = "Cluster")]
+    pub operator_token_file: Option<String>,
+}
+
+impl Connection {
+    /// Where the operator is looked for unless it is said.
+    pub const OPERATOR_NAMESPACE: &'static str = "barbless-system";
+
+    /// Whether a cluster was named on the command line.
+    #[must_use]
+    pub fn is_given(&self) -> bool {
+        self.kubeconfig.is_some() || self.context.is_some()
+    }
+}
+
+/// How a document is shown.
+#[derive(Debug, Args)]
+pub struct Format {
+    /// How it is printed.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Listing,
+    /// Leave the headings of tables out.
+    #[arg(long)]
+    pub no_headers: bool,
+    /// Show what is masked otherwise. The operator asks for the verb `reveal` on `applications/inspect`.
+    #[arg(long)]
+    pub show_secrets: bool,
+}
+
+/// An application of a cluster.
+#[derive(Debug, Args)]
+pub struct Named {
+    /// The application.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
+    pub application: String,
+    /// Its namespace; that of the context unless given.
+    #[arg(short, long)]
+    pub namespace: Option<String>,
+    /// The cluster.
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+/// A command about one application.
+#[derive(Debug, Args)]
+pub struct One {
+    /// Which.
+    #[command(flatten)]
+    pub named: Named,
+    /// How it is shown.
+    #[command(flatten)]
+    pub format: Format,
+}
+
+/// A command about one application, those of a namespace, or all.
+#[derive(Debug, Args)]
+pub struct Many {
+    /// One application; all of the namespace unless given.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
+    pub application: Option<String>,
+    /// The namespace; that of the context unless given.
+    #[arg(short, long)]
+    pub namespace: Option<String>,
+    /// Applications of all namespaces.
+    #[arg(short = 'A', long, conflicts_with = "application")]
+    pub all_namespaces: bool,
+    /// How it is shown.
+    #[command(flatten)]
+    pub format: Format,
+    /// The cluster.
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+/// `barbless get`
+#[derive(Debug, Args)]
+pub struct Get {
+    /// Which.
+    #[command(flatten)]
+    pub many: Many,
+    /// Only those with these labels, such as `team=shop,tier!=test`.
+    #[arg(short = 'l', long, conflicts_with = "application")]
+    pub selector: Option<String>,
+}
+
+/// `barbless queue`
+#[derive(Debug, Subcommand)]
+pub enum Queue {
+    /// One line for each queue, with its first task.
+    List(Many),
+    /// One line for each task.
+    Dump(Many),
+}
+
+/// `barbless snapshots`
+#[derive(Debug, Args)]
+pub struct Snapshots {
+    /// Of which application.
+    #[command(flatten)]
+    pub one: One,
+    /// Only those of this hook.
+    #[arg(long)]
+    pub hook: Option<String>,
+}
+
+/// `barbless retry`
+#[derive(Debug, Args)]
+pub struct Retry {
+    /// Which.
+    #[command(flatten)]
+    pub named: Named,
+    /// How the result is printed.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Listing,
+}
+
+/// `barbless skip`
+#[derive(Debug, Args)]
+pub struct Skip {
+    /// Of which application.
+    #[command(flatten)]
+    pub named: Named,
+    /// Names of hooks.
+    #[arg(value_name = "HOOK", value_delimiter = ',', required_unless_present_any = ["delete_hooks", "undo"])]
+    pub hooks: Vec<String>,
+    /// All delete hooks, those of the chart too.
+    #[arg(long)]
+    pub delete_hooks: bool,
+    /// Let these hooks run again; all if none is named.
+    #[arg(long)]
+    pub undo: bool,
+    /// How the result is printed.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Listing,
+}

@@ -1,0 +1,147 @@
+//! The views that are read from the API server alone.
+
+use std::time::Duration;
+
+use barbless_cluster::crd::{GROUP, VERSION};
+use barbless_cluster::{Cluster, LeaseHolder};
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use jiff::Timestamp;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::query::{Query, Scope, View};
+use super::{list, not_found, refusal, tree, why};
+use crate::operator::LEASE;
+use crate::plan::secrets::Secrets;
+use crate::report::Report;
+
+/// Longest wait for the renewal of a Lease that looks expired.
+const SECOND_LOOK: Duration = Duration::from_secs(5);
+
+/// Reads for a command, or for a caller of the inspect API.
+pub(super) struct Reader<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) operator_namespace: &'a str,
+    /// The cluster is asked with the rights of the user. The operator does not lend its own for the logs of containers.
+    pub(super) as_user: bool,
+    /// Appended to suggested commands.
+    pub(super) flags: &'a str,
+}
+
+/// Whether somebody looks after the applications.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "state", content = "message")]
+pub(super) enum Operator {
+    Running(String),
+    Down(String),
+    Unknown(String),
+}
+
+fn gvk() -> Gvk {
+    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: "Application".to_owned() }
+}
+
+/// Not parsed: one that the operator cannot read is still to be shown.
+pub(super) async fn application(cluster: &Cluster, id: &ApplicationId) -> Result<Value, Report> {
+    let object = ObjectRef { gvk: gvk(), namespace: id.namespace().to_owned(), name: id.name().to_owned() };
+    cluster.get(&object).await.map_err(refusal)?.ok_or_else(|| not_found(id))
+}
+
+impl Reader<'_> {
+    /// Nothing for a view that only the leader has.
+    pub(super) async fn read(&self, query: &Query) -> Result<Option<Value>, Report> {
+        let Query { scope, view, options } = query;
+        let secrets = |application: &Value, objects: &[Value]| match options.show_secrets {
+            true => Secrets::shown(),
+            false => Secrets::of(objects, [application]),
+        };
+        match (view, scope) {
+            (View::Applications, _) => {
+                let labels = options.label_selector.as_deref().unwrap_or_default();
+                let objects = match scope {
+                    Scope::One(id) => vec![application(self.cluster, id).await?],
+                    _ => self.cluster.list(&gvk(), scope.namespace(), labels).await.map_err(refusal)?,
+                };
+                let items = objects.iter().filter_map(|it| secrets(it, &[]).mask_documents(None, Some(&row(it))).1);
+                Ok(Some(json!({"items": items.collect::<Value>()})))
+            }
+            (View::Status, Scope::One(id)) => {
+                let application = application(self.cluster, id).await?;
+                let mut document = status(&application);
+                document["operator"] = json!(self.operator().await);
+                Ok(secrets(&application, &[]).mask_documents(None, Some(&document)).1)
+            }
+            (View::Tree | View::Why, Scope::One(id)) => {
+                let application = application(self.cluster, id).await?;
+                let tree = Box::pin(tree::read(self.cluster, id)).await;
+                let document = match view {
+                    View::Tree => json!({"application": row(&application), "objects": tree.roots, "notes": tree.notes}),
+                    _ => json!(Box::pin(why::explain(self, &status(&application), &tree)).await),
+                };
+                Ok(secrets(&application, &tree.rendered).mask_documents(None, Some(&document)).1)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    pub(super) async fn operator(&self) -> Operator {
+        let namespace = self.operator_namespace;
+        let mut before: Option<LeaseHolder> = None;
+        loop {
+            let holder = match self.cluster.lease_holder(namespace, LEASE).await {
+                Ok(Some(holder)) => holder,
+                Ok(None) => {
+                    return Operator::Unknown(format!(
+                        "there is no Lease {namespace}/{LEASE}; name the operator's namespace with --operator-namespace, unless this is barbless dev"
+                    ));
+                }
+                Err(error) => return Operator::Unknown(error.chain()),
+            };
+            let Some(renewed) = holder.renewed.filter(|_| !holder.identity.is_empty()) else {
+                return Operator::Down(format!("nobody holds the Lease {namespace}/{LEASE}"));
+            };
+            let is_fresh = Timestamp::now().duration_since(renewed).unsigned_abs() <= holder.duration;
+            match before {
+                // The clock of this machine may be wrong; a Lease that changes is held, whatever its time says.
+                None if !is_fresh => tokio::time::sleep((holder.duration / 3).min(SECOND_LOOK)).await,
+                Some(before) if before == holder => {
+                    return Operator::Down(format!(
+                        "{} has not renewed the Lease {namespace}/{LEASE} since {renewed:.0}",
+                        holder.identity
+                    ));
+                }
+                _ => return Operator::Running(format!("{} is the leader", holder.identity)),
+            }
+            before = Some(holder);
+        }
+    }
+}
+
+/// An Application in a list.
+fn row(application: &Value) -> Value {
+    let (metadata, spec, status) = (&application["metadata"], &application["spec"], &application["status"]);
+    json!({
+        "namespace": metadata["namespace"], "name": metadata["name"],
+        "created": metadata["creationTimestamp"], "deleted": metadata["deletionTimestamp"],
+        "package": spec["packageName"], "repository": spec["packageRepositoryName"],
+        "version": spec["packageVersion"], "currentVersion": status["currentVersion"]["version"],
+        "maintenance": spec["maintenance"],
+        "state": status["summary"]["state"].as_str().unwrap_or("Unknown"), "message": status["summary"]["message"],
+        "ready": list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
+    })
+}
+
+/// An Application by itself. Settings are left to `dump`: the operator knows better which of them are secret.
+pub(super) fn status(application: &Value) -> Value {
+    let mut document = row(application);
+    document["tip"] = application["status"]["summary"]["tip"].clone();
+    for field in ["generation", "finalizers"] {
+        document[field] = application["metadata"][field].clone();
+    }
+    for field in
+        ["observedGeneration", "conditions", "tracking", "urls", "recentRuns", "deletionStep", "suspensionStep"]
+    {
+        document[field] = application["status"][field].clone();
+    }
+    document
+}

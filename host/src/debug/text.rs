@@ -1,0 +1,262 @@
+//! The documents for a terminal. Every text goes through [`cell`]: packages and workloads have a say in most of them.
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::{list, text_of};
+use crate::report::{Report, printable};
+use crate::{app, history};
+
+/// Characters of a cell, unless the table is wide.
+const CELL: usize = 100;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Style {
+    pub(super) wide: bool,
+    pub(super) headers: bool,
+}
+
+/// A heading, and the JSON pointer of its cells.
+type Column = (&'static str, &'static str);
+
+const APPLICATION: [Column; 2] = [("NAMESPACE", "/parent/namespace"), ("NAME", "/parent/name")];
+const CONDITION: [Column; 4] =
+    [("CONDITION", "/type"), ("STATUS", "/status"), ("REASON", "/reason"), ("MESSAGE", "/message")];
+const TASK: [Column; 6] = [
+    ("TASK", "/name"),
+    ("HOOK", "/hook"),
+    ("STATE", "/state"),
+    ("FAILURES", "/failures"),
+    ("RETRY(S)", "/retryInSeconds"),
+    ("ERROR", "/error/message"),
+];
+
+fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => printable(text, false),
+        other => printable(&other.to_string(), false),
+    }
+}
+
+/// `subject: message`, or the subject alone.
+fn said(subject: &Value, message: &Value) -> String {
+    if text_of(message).is_empty() { cell(subject) } else { format!("{}: {}", cell(subject), cell(message)) }
+}
+
+fn age(since: &Value) -> Option<String> {
+    Some(match Timestamp::now().duration_since(since.as_str()?.parse().ok()?).as_secs().max(0) {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ 120..7_200 => format!("{}m", seconds / 60),
+        seconds @ 7_200..172_800 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    })
+}
+
+/// Empty without rows.
+fn table(rows: &[Value], columns: &[Column], if_wide: &[Column], style: Style) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let columns = || columns.iter().chain(if_wide.iter().filter(|_| style.wide));
+    let mut table = history::plain_table();
+    if style.headers {
+        table.set_header(columns().map(|(heading, _)| heading));
+    }
+    for row in rows {
+        table.add_row(columns().map(|(heading, pointer)| {
+            let value = row.pointer(pointer).unwrap_or(&Value::Null);
+            let text = if *heading == "AGE" { age(value).unwrap_or_default() } else { cell(value) };
+            match text.chars().count() {
+                0 => "-".to_owned(),
+                length if length > CELL && !style.wide => text.chars().take(CELL).chain(['…']).collect(),
+                _ => text,
+            }
+        }));
+    }
+    // Only the padding goes: a tree is indented.
+    table.lines().map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(&line).trim_end())).collect()
+}
+
+/// A row with the scalars of what it is part of.
+fn below(parent: &Value, row: &Value) -> Value {
+    let scalars = parent.as_object().into_iter().flatten().filter(|(_, it)| !it.is_array() && !it.is_object());
+    let mut row = row.as_object().cloned().unwrap_or_default();
+    row.insert("parent".to_owned(), scalars.map(|(key, value)| (key.clone(), value.clone())).collect());
+    row.into()
+}
+
+/// The entries of a list of each item.
+fn nested(document: &Value, field: &str) -> Vec<Value> {
+    list(&document["items"]).iter().flat_map(|item| list(&item[field]).iter().map(|row| below(item, row))).collect()
+}
+
+fn sections<const N: usize>(parts: [String; N]) -> String {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+fn block(heading: &str, lines: &Value) -> String {
+    let lines: String = list(lines).iter().map(|line| format!("  {}\n", cell(line))).collect();
+    if lines.is_empty() { lines } else { format!("{heading}:\n{lines}") }
+}
+
+pub(super) fn applications(document: &Value, style: Style) -> String {
+    let columns = [
+        ("NAMESPACE", "/namespace"),
+        ("NAME", "/name"),
+        ("PACKAGE", "/package"),
+        ("VERSION", "/version"),
+        ("STATE", "/state"),
+        ("AGE", "/created"),
+    ];
+    let wide = [
+        ("INSTALLED", "/currentVersion"),
+        ("REPOSITORY", "/repository"),
+        ("MAINTENANCE", "/maintenance"),
+        ("MESSAGE", "/message"),
+    ];
+    table(list(&document["items"]), &columns, &wide, style)
+}
+
+pub(super) fn status(it: &Value, style: Style) -> String {
+    let tracking = &it["tracking"];
+    let remaining = tracking["remaining"].as_u64().filter(|remaining| *remaining > 0);
+    let facts = [
+        ("application", format!("{}/{}", cell(&it["namespace"]), cell(&it["name"]))),
+        ("package", format!("{} {}", cell(&it["package"]), cell(&it["version"]))),
+        ("installed", cell(&it["currentVersion"])),
+        ("state", said(&it["state"], &it["message"])),
+        ("help", cell(&it["tip"])),
+        (
+            "generation",
+            format!("{}, observed {}", cell(&it["generation"]), it["observedGeneration"].as_i64().unwrap_or(0)),
+        ),
+        (
+            "progress",
+            remaining
+                .map(|left| format!("{} steps done, {left} left", cell(&tracking["completed"])))
+                .unwrap_or_default(),
+        ),
+        ("maintenance", cell(&it["maintenance"])),
+        ("deletion", cell(&it["deletionStep"])),
+        ("suspension", cell(&it["suspensionStep"])),
+        ("operator", said(&it["operator"]["state"], &it["operator"]["message"])),
+    ];
+    let facts = facts.into_iter().chain(list(&it["urls"]).iter().map(|url| ("url", cell(&url["url"]))));
+    let runs =
+        [("RUN", "/id"), ("HOOK", "/hook"), ("TRIGGER", "/binding"), ("RESULT", "/result"), ("AGE", "/startTime")];
+    sections([
+        facts.filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name:<14}{value}\n")).collect(),
+        table(list(&it["conditions"]), &CONDITION, &[("AGE", "/lastTransitionTime")], style),
+        table(list(&it["recentRuns"]), &runs, &[], style),
+    ])
+}
+
+pub(super) fn why(it: &Value, _: Style) -> String {
+    let mut chains = format!("{} is {}\n", cell(&it["application"]), said(&it["state"], &it["message"]));
+    for (depth, link) in list(&it["causes"]).iter().flat_map(|chain| list(chain).iter().enumerate()) {
+        chains.push_str(&format!("{}└─ {}\n", "   ".repeat(depth), said(&link["subject"], &link["message"])));
+    }
+    let next = list(&it["next"])
+        .iter()
+        .flat_map(|next| [json!(format!("# {}", text_of(&next["purpose"]))), next["command"].clone()]);
+    sections([
+        chains,
+        block("Events", &it["events"]),
+        block("Last lines of the container", &it["log"]),
+        block("Help", &text_of(&it["tip"]).lines().collect()),
+        block("Notes", &it["notes"]),
+        block("Next", &next.collect()),
+    ])
+}
+
+pub(super) fn tree(document: &Value, style: Style) -> String {
+    fn add(nodes: &[Value], indent: &str, rows: &mut Vec<Value>) {
+        for (index, node) in nodes.iter().enumerate() {
+            let (branch, stem) = if index + 1 == nodes.len() { ("└─ ", "   ") } else { ("├─ ", "│  ") };
+            rows.push(json!({
+                "name": format!("{indent}{branch}{}/{}", text_of(&node["kind"]), text_of(&node["name"])),
+                "state": node["health"]["status"], "created": node["created"], "namespace": node["namespace"],
+                "message": node.pointer("/container/problem").or(node.pointer("/health/message")),
+            }));
+            add(list(&node["children"]), &format!("{indent}{stem}"), rows);
+        }
+    }
+    let mut root = document["application"].clone();
+    root["name"] = json!(format!("Application/{}", text_of(&root["name"])));
+    let mut rows = vec![root];
+    add(list(&document["objects"]), "", &mut rows);
+    let columns = [("OBJECT", "/name"), ("HEALTH", "/state"), ("AGE", "/created"), ("MESSAGE", "/message")];
+    sections([table(&rows, &columns, &[("NAMESPACE", "/namespace")], style), block("Notes", &document["notes"])])
+}
+
+pub(super) fn queues(document: &Value, style: Style) -> String {
+    let heads: Vec<Value> = list(&document["items"]).iter().map(|queue| below(queue, &queue["tasks"][0])).collect();
+    let columns = [&[("QUEUE", "/parent/name"), ("LENGTH", "/parent/length")], &TASK[..]].concat();
+    table(&heads, &columns, &[("DETAIL", "/detail")], style)
+}
+
+pub(super) fn tasks(document: &Value, style: Style) -> String {
+    let columns = [&[("QUEUE", "/parent/name")], &TASK[..], &[("DETAIL", "/detail")]].concat();
+    table(&nested(document, "tasks"), &columns, &[("HELP", "/error/hint")], style)
+}
+
+pub(super) fn snapshots(document: &Value, style: Style) -> String {
+    let bindings = [
+        ("HOOK", "/hook"),
+        ("BINDING", "/binding"),
+        ("KIND", "/kind"),
+        ("OBJECTS", "/count"),
+        ("BYTES", "/bytes"),
+        ("PROBLEM", "/notSynchronised"),
+    ];
+    let objects =
+        [("HOOK", "/parent/hook"), ("BINDING", "/parent/binding"), ("OBJECT", "/name"), ("PROJECTION", "/projection")];
+    let rows = if style.wide { nested(document, "objects") } else { Vec::new() };
+    sections([table(list(&document["items"]), &bindings, &[], style), table(&rows, &objects, &[], style)])
+}
+
+pub(super) fn scheduler(document: &Value, style: Style) -> String {
+    let columns = [
+        ("NAMESPACE", "/namespace"),
+        ("NAME", "/name"),
+        ("PACKAGE", "/package"),
+        ("VERSION", "/version"),
+        ("STATE", "/state"),
+    ];
+    let unmet = [&APPLICATION[..], &[("UNMET", "/subject"), ("REQUIRED", "/required"), ("ACTUAL", "/actual")]].concat();
+    let schedules = [&APPLICATION[..], &[("HOOK", "/hook"), ("SCHEDULE", "/crontab"), ("NEXT", "/next")]].concat();
+    sections([
+        table(
+            list(&document["items"]),
+            &columns,
+            &[("LAST-CAUSE", "/lastCause"), ("DRIFT-CHECK", "/nextDriftCheck")],
+            style,
+        ),
+        table(&nested(document, "unmet"), &unmet, &[("REASON", "/reason")], style),
+        table(&nested(document, "schedules"), &schedules, &[("BINDING", "/name")], style),
+    ])
+}
+
+pub(super) fn dump(document: &Value, style: Style) -> String {
+    table(&nested(document, "internalConditions"), &[&APPLICATION[..], &CONDITION].concat(), &[], style)
+}
+
+pub(super) fn objects(document: &Value, style: Style) -> String {
+    let columns = [("KIND", "/object/kind"), ("NAME", "/object/metadata/name"), ("SOURCE", "/source")];
+    table(list(&document["items"]), &columns, &[("APIVERSION", "/object/apiVersion")], style)
+}
+
+/// A YAML stream, as `helm template` prints one.
+pub(super) fn manifests(document: &Value) -> Result<String, Report> {
+    let one = |item: &Value| Ok(format!("---\n# Source: {}\n{}", cell(&item["source"]), app::yaml(&item["object"])?));
+    list(&document["items"]).iter().map(one).collect()
+}
+
+pub(super) fn annotated(it: &Value, _: Style) -> String {
+    let line = |(name, value): (&String, &Value)| {
+        let change = if value.is_null() { format!("removed {name}") } else { format!("set {name}={}", cell(value)) };
+        format!("{}/{}: {change}\n", cell(&it["namespace"]), cell(&it["name"]))
+    };
+    it["annotations"].as_object().into_iter().flatten().map(line).collect()
+}

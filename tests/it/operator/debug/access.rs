@@ -1,0 +1,214 @@
+//! Who may ask the inspect API, and the way to it. On a development cluster with RBAC, because the tests write to
+//! `kube-system` and play the proxy of the API server, which refuses loopback addresses.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::Request;
+use barbless::cli::{Cli, Command};
+use barbless::operator::{Config, Operator};
+use barbless_cluster::{Cluster, TrustStore};
+use barbless_devcluster::DevCluster;
+use barbless_domain::identity::ApplicationId;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Parser as _;
+use hyper_util::rt::TokioIo;
+use rcgen::{CertificateParams, CertifiedIssuer, DnType, KeyPair};
+use serde_json::{Value, json};
+
+use super::{SECURE, eventually, outcome};
+use crate::world::sandbox;
+
+/// An operator in `default`, the applications `default/web` and `kube-public/other`, and the group `support`, which may
+/// inspect `default`.
+struct Site {
+    cluster: Cluster,
+    /// An API on which everybody is an administrator: only the operator looks at credentials.
+    api: SocketAddr,
+    leader: SocketAddr,
+    bundle: String,
+    _devcluster: DevCluster,
+}
+
+async fn operator(cluster: &Cluster, flags: &[&str]) -> (Operator, SocketAddr) {
+    let cli = Cli::parse_from(["barbless", "operator", "--lease-duration=24h", SECURE].iter().chain(flags));
+    let Command::Operator(args) = cli.command else { panic!("these are the arguments of an operator") };
+    let config = Config::new(&args, "default").unwrap();
+    let operator = Box::pin(Operator::start(cluster.client().clone(), sandbox(), config)).await.unwrap();
+    let address = operator.shared().config.https.secure_listen.unwrap();
+    (operator, address)
+}
+
+async fn https(address: SocketAddr, bundle: &str, request: Request) -> axum::response::Response {
+    let config = rustls::ClientConfig::builder().with_root_certificates(barbless::https::tls::roots(bundle));
+    let connector = tokio_rustls::TlsConnector::from(Arc::new(config.with_no_client_auth()));
+    let stream = connector.connect(address.ip().into(), tokio::net::TcpStream::connect(address).await.unwrap());
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream.await.unwrap())).await.unwrap();
+    tokio::spawn(connection.with_upgrades());
+    sender.send_request(request).await.unwrap().map(Body::new)
+}
+
+/// What the API server does with an upgrade for a Pod.
+async fn pod_proxy(pod: SocketAddr, bundle: String, mut request: Request) -> axum::response::Response {
+    let client = hyper::upgrade::on(&mut request);
+    request.headers_mut().remove("authorization");
+    *request.uri_mut() = request.uri().path().split_once("/proxy").unwrap().1.parse().unwrap();
+    let mut response = https(pod, &bundle, request).await;
+    let mut backend = TokioIo::new(hyper::upgrade::on(&mut response).await.unwrap());
+    tokio::spawn(
+        async move { tokio::io::copy_bidirectional(&mut TokioIo::new(client.await.unwrap()), &mut backend).await },
+    );
+    response
+}
+
+fn authority() -> CertifiedIssuer<'static, KeyPair> {
+    let mut params = CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+}
+
+/// A user of a kubeconfig.
+fn certified(authority: &CertifiedIssuer<'_, KeyPair>, group: &str) -> Value {
+    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    params.distinguished_name.push(DnType::CommonName, "carol");
+    params.distinguished_name.push(DnType::OrganizationName, group);
+    let certificate = params.signed_by(&key, authority).unwrap().pem();
+    json!({"client-certificate-data": STANDARD.encode(certificate), "client-key-data": STANDARD.encode(key.serialize_pem())})
+}
+
+impl Site {
+    async fn new() -> Self {
+        let devcluster =
+            DevCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await.unwrap();
+        devcluster.add_token("of-alice", "alice", &["support"]);
+        devcluster.add_token("of-root", "root", &["system:masters"]);
+        let router = devcluster.router().layer(axum::middleware::map_request(async |mut request: Request| {
+            request.headers_mut().insert("authorization", "Bearer of-root".parse().unwrap());
+            request.headers_mut().remove("impersonate-user");
+            request.headers_mut().remove("impersonate-group");
+            request
+        }));
+        let cluster = Cluster::new(barbless::app::client_by(router.clone(), "default"));
+        cluster.establish_crds().await.unwrap();
+        let role = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "support"},
+            "rules": [{"apiGroups": ["deckhouse.io"], "resources": ["*"], "verbs": ["get"]}],
+        });
+        let binding = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "support"},
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "support"},
+            "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "support"}],
+        });
+        for object in [role, binding] {
+            cluster.apply_object("test", "default", &object).await.unwrap();
+        }
+        for (namespace, name) in [("default", "web"), ("kube-public", "other")] {
+            let id = ApplicationId::new(namespace, name).unwrap();
+            cluster.create_application(&id, "nosuch", "1.0.0", &json!({})).await.unwrap();
+        }
+        let (operator, leader) = operator(&cluster, &["--identity=pod"]).await;
+        let shared = Arc::clone(operator.shared());
+        tokio::spawn(operator.run(std::future::pending()));
+        eventually("both applications", async || {
+            (shared.fleet.handles().len() == 2).then_some(()).ok_or_else(String::new)
+        })
+        .await;
+        let bundle = TrustStore::new(cluster.clone(), "default", None).bundle().await.unwrap().unwrap();
+        let trusted = bundle.clone();
+        let proxy = axum::routing::get(move |request: Request| pod_proxy(leader, trusted.clone(), request));
+        let router = axum::Router::new()
+            .route("/api/v1/namespaces/default/pods/https:pod:1/proxy/tunnel", proxy)
+            .fallback_service(router);
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let api = listener.local_addr().unwrap();
+        tokio::spawn(async { axum::serve(listener, router).await });
+        Self { cluster, api, leader, bundle, _devcluster: devcluster }
+    }
+
+    /// Runs a command as a user, and expects this exit code and text.
+    async fn check(&self, user: &Value, line: &str, code: i32, part: &str) -> String {
+        let kubeconfig = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": user}],
+            "clusters": [{"name": "test", "cluster": {"server": format!("http://{}", self.api), "insecure-skip-tls-verify": true}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        });
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, kubeconfig.to_string()).unwrap();
+        let mut program = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+        let (exit, text) =
+            outcome(program.env("KUBECONFIG", file.path()).env("BARBLESS_OPERATOR_NAMESPACE", "default"), line).await;
+        assert!(exit == code && text.contains(part), "{line}: {exit} {text}");
+        text
+    }
+
+    async fn merge_into_lease(&self, annotations: Value) {
+        let request = Request::patch("/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless");
+        let body = json!({"metadata": {"annotations": annotations}}).to_string().into_bytes();
+        let request = request.header("content-type", "application/merge-patch+json").body(body).unwrap();
+        self.cluster.client().request_text(request).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn callers_see_what_their_roles_allow_and_no_more() {
+    let site = Site::new().await;
+    let ca = authority();
+    let published = json!({
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "extension-apiserver-authentication"},
+        "data": {"client-ca-file": ca.pem()},
+    });
+    site.cluster.apply_object("test", "kube-system", &published).await.unwrap();
+    let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
+    assert!(!site.check(&alice, "queue list", 0, "default.web").await.contains("kube-public"));
+    for (user, line, code, part) in [
+        (&json!({}), "dump", 6, "Unauthorized"),
+        (&json!({"token": "guessed"}), "dump", 6, "Unauthorized"),
+        (&alice, "dump kube-public/other", 6, "cannot get applications/inspect in namespace \"kube-public\""),
+        (&alice, "dump kube-public/nosuch", 6, "Forbidden"),
+        (&alice, "runs -A", 6, "at the cluster scope"),
+        (&alice, "dump --show-secrets", 6, "cannot reveal"),
+        (&alice, "dump --as root", 6, "cannot impersonate users"),
+        (&alice, "dump --as alice --as-group system:masters", 6, "cannot impersonate groups"),
+        (&root, "queue list -A --show-secrets", 0, "kube-public.other"),
+        (&root, "dump --as bob", 6, "user \"bob\""),
+        (&root, "dump --as bob --as-group support", 0, "internalConditions"),
+        (&certified(&ca, "support"), "dump", 0, "internalConditions"),
+        (&certified(&ca, "guests"), "dump", 6, "user \"carol\""),
+        (&certified(&authority(), "system:masters"), "dump", 6, "Unauthorized"),
+    ] {
+        site.check(user, line, code, part).await;
+    }
+    for (command, view) in
+        [("get", ""), ("status", "/status"), ("why", "/why"), ("tree", "/tree"), ("scheduler", "/scheduler")]
+    {
+        eventually("the same document from the command and the API", async || {
+            let request = Request::get(format!("/api/v1/namespaces/default/applications/web{view}"));
+            let request = request.header("authorization", "Bearer of-alice").body(Body::empty()).unwrap();
+            let body = axum::body::to_bytes(https(site.leader, &site.bundle, request).await.into_body(), 1 << 20).await;
+            let served = format!("{:#}\n", serde_json::from_slice::<Value>(&body.unwrap()).unwrap());
+            let printed = site.check(&alice, &format!("{command} web -o json"), 0, "web").await;
+            if served == printed { Ok(()) } else { Err(served + &printed) }
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_asked() {
+    let site = Site::new().await;
+    let alice = json!({"token": "of-alice"});
+    // Nothing but the proxy leads from this port to the leader.
+    site.merge_into_lease(json!({"barbless.dev/secure-address": "", "barbless.dev/secure-port": "1"})).await;
+    site.check(&alice, "queue list", 0, "default.web").await;
+    // No such Pod, and the port of a leader on this machine.
+    site.merge_into_lease(json!({"barbless.dev/secure-port": site.leader.port().to_string()})).await;
+    site.check(&alice, "queue list", 0, "default.web").await;
+    let (_follower, address) = operator(&site.cluster, &[]).await;
+    site.check(&alice, &format!("queue list --operator-address {address}"), 1, "NotLeader").await;
+    let (_impostor, address) = operator(&site.cluster, &["--namespace=kube-public"]).await;
+    site.merge_into_lease(json!({"barbless.dev/secure-address": address.to_string()})).await;
+    site.check(&alice, "queue list", 1, "OperatorNotVerified").await;
+}
