@@ -413,6 +413,13 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              releaseChannels:
+                additionalProperties:
+                  additionalProperties:
+                    type: string
+                  type: object
+                description: Versions by repository and release channel.
+                type: object
             type: object
         title: ApplicationPackage
         type: object
@@ -502,6 +509,22 @@ spec:
             description: What is known about a version of a package.
             nullable: true
             properties:
+              bundle:
+                description: Where the metadata was read.
+                nullable: true
+                properties:
+                  digest:
+                    description: >-
+                      Digest of its manifest in the registry. This is what is installed, wherever the
+                      tag moves.
+                    nullable: true
+                    type: string
+                  repository:
+                    description: Address of its registry, or `local`.
+                    type: string
+                required:
+                - repository
+                type: object
               conditions:
                 description: In detail.
                 items:
@@ -651,6 +674,13 @@ spec:
                     - HTTPS
                     nullable: true
                     type: string
+                  shareCredentialsWith:
+                    description: >-
+                      Namespaces in which templates get the credentials, for image pull secrets; `*`
+                      matches any text.
+                    items:
+                      type: string
+                    type: array
                 required:
                 - repo
                 type: object
@@ -705,6 +735,11 @@ spec:
               message:
                 description: For users.
                 type: string
+              observedGeneration:
+                description: Generation that was scanned last.
+                format: int64
+                nullable: true
+                type: integer
               packages:
                 description: Packages that it has.
                 items:
@@ -713,6 +748,11 @@ spec:
                     name:
                       description: Its name.
                       type: string
+                    releaseChannels:
+                      additionalProperties:
+                        type: string
+                      description: Versions by release channel.
+                      type: object
                     type:
                       default: ""
                       description: Its type.
@@ -727,7 +767,7 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: What is being done.
+                description: "`Active`, or `Error` if the registry could not be listed."
                 type: string
               syncTime:
                 description: When it was looked through last, RFC 3339.
@@ -737,6 +777,11 @@ spec:
         - spec
         title: PackageRepository
         type: object
+        x-kubernetes-validations:
+        - message: the name 'local' stands for the folders of the operator
+          rule: self.metadata.name != 'local'
+        - message: "the name is a label value: 63 characters at most"
+          rule: self.metadata.name.size() <= 63
     served: true
     storage: true
     subresources:

@@ -23,6 +23,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Operator(args) => runtime()?.block_on(crate::operator::command(&args)),
         Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
         Command::Build(args) => build_hooks(&args),
+        Command::Package(command) => runtime()?.block_on(crate::catalogue::command::run(&command)),
         Command::Render(args) => render::command(&args),
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
         Command::Test(args) => runtime()?.block_on(fixtures::command(&args)),

@@ -13,11 +13,11 @@ use crate::driver::instance::Bundles;
 use crate::report::Report;
 
 /// Bytes of one file of a package; a component is bounded again by the sandbox.
-const FILE_BYTES: u64 = 32 * 1024 * 1024;
+pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// Bytes of a whole package.
-const PACKAGE_BYTES: u64 = 256 * 1024 * 1024;
+pub(crate) const PACKAGE_BYTES: u64 = 256 * 1024 * 1024;
 /// Folders below each other.
-const DEPTH: usize = 16;
+pub(crate) const DEPTH: usize = 16;
 
 /// Packages in a folder of this machine: one folder, one version.
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ impl Bundles for Folder {
 }
 
 /// Whether a path belongs to a bundle: sources of hooks, test cases, hidden files and what compilers leave do not.
-fn belongs(path: &str) -> bool {
+pub(crate) fn belongs(path: &str) -> bool {
     match path.split_once('/') {
         None => path != "dev.yaml",
         // All of it: a link or a file with a wrong ending is told rather than not read.
@@ -96,6 +96,26 @@ pub(crate) fn bindings_beside(component: &Path) -> Result<PackageSource, Report>
 fn below(folder: &Path, path: &str) -> Result<PackageSource, Report> {
     let mut source = PackageSource::new();
     let mut bytes_left = PACKAGE_BYTES;
+    walk(folder, path, |path, inner| {
+        let bytes =
+            read_bounded(path, FILE_BYTES.min(bytes_left)).map_err(|report| report.at(path.display().to_string()))?;
+        bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
+        source.insert(inner, bytes).map_err(|problem| Report::new(&problem.reason, problem.to_string()))
+    })?;
+    Ok(source)
+}
+
+/// `.helmignore` is part of a chart; other hidden files are somebody's own.
+pub(crate) fn is_hidden(name: &str) -> bool {
+    name.starts_with('.') && name != ".helmignore"
+}
+
+/// Visits the files that [`below`] reads, each with its path on disk and in the package.
+pub(crate) fn walk(
+    folder: &Path,
+    path: &str,
+    mut visit: impl FnMut(&Path, &str) -> Result<(), Report>,
+) -> Result<(), Report> {
     let mut open: Vec<(PathBuf, String, usize)> = vec![(folder.to_owned(), path.to_owned(), 0)];
     while let Some((at, prefix, depth)) = open.pop() {
         let failed =
@@ -108,8 +128,7 @@ fn below(folder: &Path, path: &str) -> Result<PackageSource, Report> {
                 return Err(Report::new("BadPath", "the name is not UTF-8").at(place));
             };
             let inner = if prefix.is_empty() { name.clone() } else { format!("{prefix}/{name}") };
-            // `.helmignore` is part of a chart; other hidden files are somebody's own.
-            if name.starts_with('.') && name != ".helmignore" {
+            if is_hidden(&name) {
                 continue;
             }
             let kind = entry.file_type().map_err(|error| failed(&error))?;
@@ -131,16 +150,13 @@ fn below(folder: &Path, path: &str) -> Result<PackageSource, Report> {
                     .at(place)
                     .hint("replace the link by the file that it leads to"));
             } else if kind.is_file() {
-                let bytes =
-                    read_bounded(&path, FILE_BYTES.min(bytes_left)).map_err(|report| report.at(place.clone()))?;
-                bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
-                source.insert(&inner, bytes).map_err(|problem| Report::new(&problem.reason, problem.to_string()))?;
+                visit(&path, &inner)?;
             } else {
                 return Err(Report::new("PackageOddFile", "neither a file nor a folder").at(place));
             }
         }
     }
-    Ok(source)
+    Ok(())
 }
 
 /// Reads a file of at most so many bytes.

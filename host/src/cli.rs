@@ -13,6 +13,7 @@ mod debug;
 mod history;
 mod https;
 mod operator;
+pub mod package;
 
 pub use debug::{Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
@@ -48,6 +49,9 @@ pub enum Command {
     Operator(Box<Operator>),
     /// Build the hooks of a package: each crate in `hooks/` becomes a component `hooks/<name>.wasm`.
     Build(Build),
+    /// Make, publish and download bundles: packages as OCI images.
+    #[command(subcommand)]
+    Package(package::Command),
     /// Render the templates of a package, a Helm chart, or an application of a cluster.
     Render(Render),
     /// Show what installing or upgrading a package would do, without doing it; exit code 3 if it would do anything.

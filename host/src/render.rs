@@ -120,6 +120,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     }
     let (seed, now_unix_ms) = if args.random { fresh()? } else { (seed(&args.namespace, &name), clock()?) };
     let view = View {
+        registry: None,
         platform: barbless_domain::requirement::Platform::default(),
         values: Value::clone(&values.computed().values),
         settings: Value::clone(&values.computed().settings),

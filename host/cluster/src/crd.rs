@@ -3,6 +3,8 @@
 //! The Rust types are the schema; [`crds`] makes the definitions of them.
 #![allow(clippy::duplicated_attributes, reason = "each column of kube's derive has a type, and many are strings")]
 
+use std::collections::BTreeMap;
+
 use barbless_domain::identity::ApplicationId;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::{CustomResource, CustomResourceExt};
@@ -384,6 +386,9 @@ pub struct ApplicationPackageVersionStatus {
     /// Generation of the object that this is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// Where the metadata was read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<Bundle>,
     /// Descriptions, requirements, licensing, changelog.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
@@ -402,6 +407,16 @@ pub struct ApplicationPackageVersionStatus {
     /// How many they are.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_by_count: Option<i64>,
+}
+
+/// The bundle that a scan found.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Bundle {
+    /// Address of its registry, or `local`.
+    pub repository: String,
+    /// Digest of its manifest in the registry. This is what is installed, wherever the tag moves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<String>,
 }
 
 /// An application.
@@ -434,6 +449,9 @@ pub struct ApplicationPackageStatus {
     /// Repositories that have it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub available_repositories: Vec<String>,
+    /// Versions by repository and release channel.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub release_channels: BTreeMap<String, BTreeMap<String, String>>,
     /// Applications by namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
@@ -498,6 +516,9 @@ pub struct Registry {
     /// Password to log in with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
+    /// Namespaces in which templates get the credentials, for image pull secrets; `*` matches any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub share_credentials_with: Vec<String>,
 }
 
 /// A scheme of addresses.
@@ -515,7 +536,10 @@ pub enum Scheme {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PackageRepositoryStatus {
-    /// What is being done.
+    /// Generation that was scanned last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// `Active`, or `Error` if the registry could not be listed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub phase: String,
     /// When it was looked through last, RFC 3339.
@@ -541,6 +565,9 @@ pub struct PackageRepositoryStatus {
 pub struct RepositoryPackage {
     /// Its name.
     pub name: String,
+    /// Versions by release channel.
+    #[serde(rename = "releaseChannels", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub release_channels: BTreeMap<String, String>,
     /// Its type.
     #[serde(rename = "type", default)]
     pub kind: String,
@@ -563,8 +590,12 @@ pub fn crds() -> Vec<Value> {
             ]),
         );
     }
-    let others = [ApplicationPackage::crd(), ApplicationPackageVersion::crd(), PackageRepository::crd()];
-    std::iter::once(application).chain(others.iter().map(definition)).collect()
+    let mut repository = definition(&PackageRepository::crd());
+    repository["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = json!([
+        {"rule": "self.metadata.name != 'local'", "message": "the name 'local' stands for the folders of the operator"},
+        {"rule": "self.metadata.name.size() <= 63", "message": "the name is a label value: 63 characters at most"},
+    ]);
+    vec![application, definition(&ApplicationPackage::crd()), definition(&ApplicationPackageVersion::crd()), repository]
 }
 
 fn definition(crd: &CustomResourceDefinition) -> Value {

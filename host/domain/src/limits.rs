@@ -202,6 +202,21 @@ pub const URL_BYTES: usize = 1024;
 /// How long a process that takes an installed application over leaves its status alone while it has nothing new to say:
 /// enough to fetch and compile a package.
 pub const TAKE_OVER_QUIET: Duration = Duration::from_secs(60);
+/// Packages of one repository; its status lists them all.
+pub const PACKAGES_PER_REPOSITORY: usize = 1000;
+/// Versions of one package in one repository; each is an object of the cluster.
+pub const VERSIONS_PER_PACKAGE: usize = 1000;
+/// Release channels of one package; Deckhouse has six.
+pub const CHANNELS_PER_PACKAGE: usize = 16;
+/// Applications that the status of a package or a version names; its counter has all.
+pub const USERS_LISTED: usize = 1000;
+/// Bytes of the metadata and schemas of a version. The API server doubles them with its record of field owners, and etcd
+/// takes 1.5 MiB.
+pub const PUBLISHED_BYTES: usize = 512 * 1024;
+/// Between two scans of a repository that names no interval.
+pub const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+/// The shortest interval: a scan is a request for each version.
+pub const SCAN_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// Changes that one run is told of by name; the snapshot has the rest.
 pub const CHANGES_PER_RUN: usize = 1000;
 /// Smallest interval at which the objects of a release are checked for existence; the largest is a minute more.

@@ -118,10 +118,11 @@ pub(crate) fn dotted(pointer: &str) -> String {
 
 /// The files of a package by path.
 ///
-/// Paths are relative, with `/` and without `.` and `..`; [`PackageSource::insert`] refuses others.
+/// Paths are relative, with `/` and without `.` and `..`; [`PackageSource::insert`] refuses others. A clone
+/// shares the files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PackageSource {
-    files: BTreeMap<String, Vec<u8>>,
+    files: Arc<BTreeMap<String, Vec<u8>>>,
 }
 
 impl PackageSource {
@@ -143,7 +144,7 @@ impl PackageSource {
         if self.files.len() >= FILES_MAX {
             return Err(Problem::new("TooManyFiles", path, "", format!("is one more than {FILES_MAX} files")));
         }
-        match self.files.insert(path.to_owned(), bytes) {
+        match Arc::make_mut(&mut self.files).insert(path.to_owned(), bytes) {
             None => Ok(()),
             Some(_) => Err(Problem::new("DuplicateFile", path, "", "is there twice")),
         }
@@ -152,8 +153,14 @@ impl PackageSource {
     /// Adds a file; for tests and generated packages whose paths are known to be good.
     #[must_use]
     pub fn with(mut self, path: &str, text: &str) -> Self {
-        self.files.insert(path.to_owned(), text.as_bytes().to_vec());
+        Arc::make_mut(&mut self.files).insert(path.to_owned(), text.as_bytes().to_vec());
         self
+    }
+
+    /// Whether a clone of it exists, so that dropping this one frees nothing.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.files) > 1
     }
 
     /// Content of a file.
@@ -187,7 +194,7 @@ impl PackageSource {
     #[must_use]
     pub fn digest(&self) -> String {
         let mut hasher = Sha256::new();
-        for (path, bytes) in &self.files {
+        for (path, bytes) in &*self.files {
             for part in [path.as_bytes(), bytes.as_slice()] {
                 hasher.update((part.len() as u64).to_le_bytes());
                 hasher.update(part);
@@ -198,7 +205,8 @@ impl PackageSource {
 }
 
 /// `sha256:` and the digest in hexadecimal.
-pub(crate) fn hex(digest: &[u8]) -> String {
+#[must_use]
+pub fn hex(digest: &[u8]) -> String {
     use fmt::Write as _;
     let mut text = String::with_capacity(7 + digest.len() * 2);
     text.push_str("sha256:");

@@ -68,6 +68,11 @@ impl std::fmt::Debug for Services {
 pub trait Bundles: Send + Sync {
     /// Fetches the bundle of a version.
     fn fetch<'a>(&'a self, version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>>;
+
+    /// `.Application.Package.Registry` for templates in a namespace, if the bundles are from a registry.
+    fn registry(&self, _namespace: &str) -> Option<Value> {
+        None
+    }
 }
 
 /// What the operator grants.

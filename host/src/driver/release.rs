@@ -196,6 +196,7 @@ async fn rendered_objects(
     let kube_version = cluster.version().await.map_err(cluster_failure)?;
     let id = &context.instance.id;
     let view = View {
+        registry: context.instance.bundles.registry(id.namespace()),
         values: Value::clone(&document),
         settings: Value::clone(&settings),
         namespace: id.namespace().to_owned(),
@@ -245,6 +246,8 @@ pub(crate) struct View {
     pub(crate) is_install: bool,
     /// Version of Kubernetes.
     pub(crate) kube_version: String,
+    /// The registry that the package is from, as templates see it.
+    pub(crate) registry: Option<Value>,
     /// The platform.
     pub(crate) platform: Platform,
     /// What the cluster serves: `v1`, `apps/v1`, `apps/v1/Deployment`; empty without a cluster.
@@ -263,14 +266,12 @@ pub(crate) fn render_package(
 ) -> Result<template::Rendered, Failure> {
     let files = template::Files(package.source.iter().map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect());
     let manifest = &package.manifest;
-    let images: Map<String, Value> =
-        package.images.iter().map(|(name, digest)| (name.clone(), json!(digest))).collect();
     let mut roots = Map::new();
     roots.insert(
         "Application".to_owned(),
         json!({
             "Instance": {"Name": view.name, "Namespace": view.namespace},
-            "Package": {"Name": manifest.name, "Version": manifest.version.to_string(), "Images": images},
+            "Package": barbless_domain::catalogue::repository::package_root(package, view.registry),
             "Settings": view.settings,
         }),
     );

@@ -116,6 +116,9 @@ impl Supervisor {
     /// Tells the loop what happens, for as long as it is the right loop.
     async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust) {
         let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
+        let spec = &known.application.spec;
+        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let mut registry = bundles.registry(known.id.namespace());
         handle.send(Event::Observed(known.desired.clone())).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
@@ -124,6 +127,11 @@ impl Supervisor {
                 Ok(()) = configuration.changed() => continue,
                 Ok(()) = catalogue.changed() => {
                     handle.send(Event::CatalogueChanged).await;
+                    // New credentials must reach the pull secrets that templates make of them.
+                    let before = std::mem::replace(&mut registry, bundles.registry(known.id.namespace()));
+                    if before.is_some() && before != registry {
+                        handle.send(Event::PlatformChanged).await;
+                    }
                     continue;
                 }
                 () = handle.ended() => {

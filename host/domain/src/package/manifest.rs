@@ -112,7 +112,7 @@ impl<'a> Reader<'a> {
     }
 
     fn manifest(&mut self) -> Option<Manifest> {
-        const KNOWN: [&str; 13] = [
+        const KNOWN: [&str; 14] = [
             "apiVersion",
             "type",
             "name",
@@ -126,6 +126,7 @@ impl<'a> Reader<'a> {
             "permissions",
             "weight",
             "critical",
+            "versionCompatibilityRules",
         ];
         let root = At { pointer: String::new(), value: &self.document.value };
         if root.value.is_null() {
@@ -158,6 +159,9 @@ impl<'a> Reader<'a> {
         let editions = self.member(&root, "licensing").map(|node| self.editions(&node)).unwrap_or_default();
         let disable = self.member(&root, "disable").map(|node| self.disable(&node)).unwrap_or_default();
         let permissions = self.member(&root, "permissions").map(|node| self.permissions(&node)).unwrap_or_default();
+        if let Some(node) = self.member(&root, "versionCompatibilityRules") {
+            self.compatibility(&node);
+        }
         let weight = self.member(&root, "weight").and_then(|node| {
             if node.value.as_i64().is_none() {
                 self.bad_type(&node, "a whole number");
@@ -222,6 +226,19 @@ impl<'a> Reader<'a> {
                 let message = format!("'{text}' is no semantic version");
                 self.report("BadVersion", &node.pointer, message, Some(hint));
                 None
+            }
+        }
+    }
+
+    /// The rules are published as they are written, and not enforced.
+    fn compatibility(&mut self, node: &At<'a>) {
+        const DIRECTIONS: [&str; 2] = ["upgrade", "downgrade"];
+        if self.object(node, &DIRECTIONS) {
+            for rule in DIRECTIONS.map(|key| self.member(node, key)).iter().flatten() {
+                self.object(
+                    rule,
+                    &["from", "to", "allowSkipPatches", "allowSkipMinor", "allowSkipMajor", "maxRollback"],
+                );
             }
         }
     }

@@ -1,0 +1,204 @@
+//! PackageRepositories, ApplicationPackages and ApplicationPackageVersions: read and written as JSON.
+
+use barbless_domain::catalogue::usage::{Kind, Write};
+use barbless_domain::catalogue::{
+    DRAFT_LABEL, EXISTS_LABEL, METADATA_LOADED, PACKAGE_LABEL, REPOSITORY_LABEL, VersionId,
+};
+use barbless_domain::event::Failure;
+use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::operation::Propagation;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use serde_json::{Value, json};
+
+use crate::crd::{GROUP, VERSION};
+use crate::event::seconds;
+use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
+use crate::request::Target;
+use crate::{Cluster, Error, Observation, WatchSpec};
+
+const MANAGER: &str = "barbless";
+/// Characters of a message in a condition; registries and packages have a say in it.
+const MESSAGE_CHARACTERS: usize = 2000;
+
+fn gvk(kind: Kind) -> Gvk {
+    let kind = match kind {
+        Kind::Application => "Application",
+        Kind::Package => "ApplicationPackage",
+        Kind::Version => "ApplicationPackageVersion",
+        Kind::Repository => "PackageRepository",
+    };
+    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: kind.to_owned() }
+}
+
+fn reference(kind: Kind, name: &str) -> ObjectRef {
+    ObjectRef { gvk: gvk(kind), namespace: String::new(), name: name.to_owned() }
+}
+
+impl Cluster {
+    /// Watches all objects of a kind of the catalogue.
+    #[must_use]
+    pub fn observe_catalogue(&self, kind: Kind) -> BoxStream<'static, Observation> {
+        self.observe_alone(WatchSpec::all(gvk(kind), None)).boxed()
+    }
+
+    /// Reads a cluster-scoped object of the catalogue.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn catalogue_object(&self, kind: Kind, name: &str) -> Result<Option<Value>, Error> {
+        self.get(&reference(kind, name)).await
+    }
+
+    /// Reads the ApplicationPackageVersion of a version, under whichever of its names it has.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn package_version(&self, id: &VersionId) -> Result<Option<Value>, Error> {
+        for name in id.object_names() {
+            let object = self.catalogue_object(Kind::Version, &name).await?;
+            if object.as_ref().is_some_and(|it| VersionId::of(it).as_ref() == Ok(id)) {
+                return Ok(object);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Creates or updates the ApplicationPackageVersion of a version, with these fields of its status or as a draft.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn publish_version(&self, id: &VersionId, status: Result<&Value, &Failure>) -> Result<(), Error> {
+        let object = match self.package_version(id).await? {
+            Some(object) => object,
+            None => self.create_version(id).await?,
+        };
+        let name = object["metadata"]["name"].as_str().unwrap_or_default();
+        let mut fields = status.cloned().unwrap_or_default();
+        fields["observedGeneration"] = object["metadata"]["generation"].clone();
+        fields["conditions"] = conditions(METADATA_LOADED, status.map(|_| ""));
+        self.set_status(Kind::Version, name, &fields).await?;
+        self.label_version(name, &json!({DRAFT_LABEL: status.is_err().to_string(), EXISTS_LABEL: "true"})).await
+    }
+
+    async fn create_version(&self, id: &VersionId) -> Result<Value, Error> {
+        let object = json!({
+            "metadata": {"labels": {DRAFT_LABEL: "true", PACKAGE_LABEL: id.package(), REPOSITORY_LABEL: id.repository()}},
+            "spec": {
+                "packageRepositoryName": id.repository(), "packageName": id.package(),
+                "packageVersion": format!("v{}", id.version()),
+            },
+        });
+        let [usual, other] = id.object_names();
+        match self.create_named(Kind::Version, &usual, object.clone()).await {
+            // It may be ours: by a request whose answer was lost, or of a scan that was cancelled.
+            Err(error) if error.is_already_exists() => match self.package_version(id).await? {
+                Some(object) => Ok(object),
+                None => self.create_named(Kind::Version, &other, object).await,
+            },
+            created => created,
+        }
+    }
+
+    /// Sets labels of an ApplicationPackageVersion.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn label_version(&self, name: &str, labels: &Value) -> Result<(), Error> {
+        self.set_metadata(Kind::Version, name, &json!({"labels": labels})).await
+    }
+
+    /// Writes how a scan ended. `packages` is absent if the registry could not be listed; the last list stays then.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn report_scan(
+        &self,
+        name: &str,
+        generation: i64,
+        packages: Option<&[Value]>,
+        outcome: Result<&str, &Failure>,
+    ) -> Result<(), Error> {
+        let conditions = conditions("LastOperationScanFinished", outcome);
+        let mut fields = json!({
+            "observedGeneration": generation, "phase": if packages.is_some() { "Active" } else { "Error" },
+            "message": conditions[0]["message"], "conditions": conditions,
+        });
+        if let Some(packages) = packages {
+            fields["syncTime"] = seconds(jiff::Timestamp::now()).into();
+            (fields["packages"], fields["packagesCount"]) = (packages.into(), packages.len().into());
+        }
+        self.set_status(Kind::Repository, name, &fields).await
+    }
+
+    /// Carries out one write of a plan.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer, or the object is no longer as the plan saw it.
+    pub async fn write_catalogue(&self, write: &Write) -> Result<(), Error> {
+        match write {
+            Write::CreatePackage(name) => self.create_named(Kind::Package, name, json!({})).await.map(drop),
+            Write::Status(kind, name, fields) => self.set_status(*kind, name, fields).await,
+            Write::Finalizers(kind, meta, finalizers) => {
+                let metadata = json!({"resourceVersion": meta.resource_version, "finalizers": finalizers});
+                self.set_metadata(*kind, &meta.name, &metadata).await
+            }
+            Write::Delete(kind, meta) => {
+                let at = Target { resource: &self.resolve(&gvk(*kind)).await?, object: &reference(*kind, &meta.name) };
+                self.delete_in(&at, Propagation::Background, Some(&meta.uid)).await.map(drop)
+            }
+        }
+    }
+
+    async fn create_named(&self, kind: Kind, name: &str, mut object: Value) -> Result<Value, Error> {
+        let at = Target { resource: &self.resolve(&gvk(kind)).await?, object: &reference(kind, name) };
+        object["apiVersion"] = at.object.gvk.api_version().into();
+        object["kind"] = at.object.gvk.kind.as_str().into();
+        object["metadata"]["name"] = name.into();
+        object["metadata"]["labels"]["heritage"] = "deckhouse".into();
+        self.create_in(&at, MANAGER, &object).await
+    }
+
+    async fn set_metadata(&self, kind: Kind, name: &str, metadata: &Value) -> Result<(), Error> {
+        let at = Target { resource: &self.resolve(&gvk(kind)).await?, object: &reference(kind, name) };
+        self.merge_in(&at, MANAGER, &json!({"metadata": metadata})).await.map(drop)
+    }
+
+    /// Replaces fields of a status as wholes: a merge patch would keep what a schema or a map has lost.
+    async fn set_status(&self, kind: Kind, name: &str, fields: &Value) -> Result<(), Error> {
+        let at = Target { resource: &self.resolve(&gvk(kind)).await?, object: &reference(kind, name) };
+        let mut races = 0;
+        loop {
+            let Some(mut object) = self.get_in(&at).await? else { return Ok(()) };
+            let before = object["status"].clone();
+            let status = &mut object["status"];
+            fields.as_object().into_iter().flatten().for_each(|(key, value)| status[key] = value.clone());
+            let old = &before["conditions"][0];
+            if let Some(new) = status.pointer_mut("/conditions/0").filter(|new| new["status"] == old["status"]) {
+                new["lastTransitionTime"] = old["lastTransitionTime"].clone();
+            }
+            if *status == before {
+                return Ok(());
+            }
+            match self.replace_in(&at, Some("status"), MANAGER, &object).await {
+                Err(error) if error.is_lost_race() && races < CONFLICT_RETRIES => races += 1,
+                outcome => return outcome.map(drop),
+            }
+            tokio::time::sleep(CONFLICT_PAUSE).await;
+        }
+    }
+}
+
+/// The one condition that an object of the catalogue has.
+fn conditions(kind: &str, outcome: Result<&str, &Failure>) -> Value {
+    let (status, reason, message) = match outcome {
+        Ok(message) => ("True", "Succeeded", message.to_owned()),
+        Err(Failure { reason, message, hint: Some(hint), .. }) => {
+            ("False", reason.as_str(), format!("{message} ({hint})"))
+        }
+        Err(Failure { reason, message, .. }) => ("False", reason.as_str(), message.clone()),
+    };
+    let message: String = message.chars().take(MESSAGE_CHARACTERS).collect();
+    let now = seconds(jiff::Timestamp::now());
+    json!([{"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": now}])
+}

@@ -1,0 +1,218 @@
+//! A PackageRepository: where its registry is, how to log in, and what templates may know of that.
+
+use std::fmt;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::{Meta, SCAN_ANNOTATION, items, text};
+use crate::event::Failure;
+use crate::grant::matches_glob;
+use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
+use crate::queue::Backoff;
+
+/// A PackageRepository as it was seen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Repository {
+    /// The object.
+    pub meta: Meta,
+    /// Generation of its spec.
+    pub generation: i64,
+    /// How its registry is reached, or what is wrong with the spec.
+    pub access: Result<Access, Failure>,
+    /// Value of [`SCAN_ANNOTATION`].
+    pub scan_request: String,
+    interval: Duration,
+    /// Patterns of the namespaces whose templates get the credentials.
+    shared_with: Vec<String>,
+    /// `status.packages`.
+    pub(super) packages: Value,
+}
+
+/// How a registry is reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Access {
+    /// Host, perhaps with a port.
+    pub host: String,
+    /// Path below which the packages are.
+    pub root: String,
+    /// Without TLS.
+    pub plain_http: bool,
+    /// Certificates to trust beside those of the system, PEM; may be empty.
+    pub ca: String,
+    /// Anonymous if absent.
+    pub credentials: Option<Credentials>,
+}
+
+/// User and password. They are never printed.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// The user.
+    pub user: String,
+    /// The password or token.
+    pub password: String,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").finish_non_exhaustive()
+    }
+}
+
+impl Credentials {
+    /// The entry of a host in a Docker configuration.
+    ///
+    /// # Errors
+    /// `BadCredentials`, without any of the text.
+    pub fn from_docker_config(config: &[u8], host: &str) -> Result<Option<Self>, Failure> {
+        fn host_of(key: &str) -> &str {
+            let host = key.rsplit("://").next().and_then(|rest| rest.split('/').next()).unwrap_or(key);
+            if matches!(host, "index.docker.io" | "registry-1.docker.io") { "docker.io" } else { host }
+        }
+        let config: Value = serde_json::from_slice(config).map_err(|_| bad_credentials("is no JSON"))?;
+        let mut entries = config["auths"].as_object().into_iter().flatten();
+        let Some((_, entry)) = entries.find(|(key, _)| host_of(key) == host_of(host)) else { return Ok(None) };
+        if text(entry, "/auth").is_empty() {
+            return Ok(Self::given(text(entry, "/username"), text(entry, "/password")));
+        }
+        let pair = STANDARD.decode(text(entry, "/auth")).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let pair = pair.as_ref().and_then(|pair| pair.split_once(':'));
+        let (user, password) =
+            pair.ok_or_else(|| bad_credentials("has an `auth` that is not user:password in base64"))?;
+        Ok(Self::given(user, password))
+    }
+
+    fn given(user: &str, password: &str) -> Option<Self> {
+        (!user.is_empty()).then(|| Self { user: user.to_owned(), password: password.to_owned() })
+    }
+}
+
+fn bad_credentials(why: &str) -> Failure {
+    Failure::new("BadCredentials", format!("the Docker configuration {why}"))
+        .hint(r#"it has the form {"auths": {"HOST": {"auth": "base64 of user:password"}}}"#)
+}
+
+impl Access {
+    /// Anonymous access over TLS to `HOST[:PORT]/PATH`.
+    ///
+    /// # Errors
+    /// `BadAddress`; the address is not quoted, since one with `user:password@` ends here.
+    pub fn to(address: &str) -> Result<Self, Failure> {
+        let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+        let is_segment = |it: &str| it.starts_with(plain) && it.chars().all(|c| plain(c) || "._-".contains(c));
+        let is_host = |it: &str| !it.is_empty() && it.chars().all(|c| c.is_ascii_alphanumeric() || ".-:[]".contains(c));
+        match address.trim_end_matches('/').split_once('/') {
+            Some((host, root)) if is_host(host) && root.split('/').all(is_segment) => Ok(Self {
+                host: host.to_owned(),
+                root: root.to_owned(),
+                plain_http: false,
+                ca: String::new(),
+                credentials: None,
+            }),
+            _ => Err(Failure::new("BadAddress", "the address of the registry is not HOST[:PORT]/PATH")
+                .hint("for example registry.example.com/packages: lower case, without scheme and tag")),
+        }
+    }
+
+    /// `HOST[:PORT]/PATH`.
+    #[must_use]
+    pub fn address(&self) -> String {
+        format!("{}/{}", self.host, self.root)
+    }
+
+    fn of(registry: &Value) -> Result<Self, Failure> {
+        let access = Self::to(text(registry, "/repo"))?;
+        let mut credentials = Credentials::given(text(registry, "/login"), text(registry, "/password"));
+        let config: String = text(registry, "/dockerCfg").split_whitespace().collect();
+        if credentials.is_none() && !config.is_empty() {
+            let config =
+                STANDARD.decode(config).map_err(|_| bad_credentials("of spec.registry.dockerCfg is not in base64"))?;
+            credentials = Credentials::from_docker_config(&config, &access.host)?;
+        }
+        Ok(Self {
+            plain_http: registry["scheme"] == "HTTP",
+            ca: text(registry, "/ca").to_owned(),
+            credentials,
+            ..access
+        })
+    }
+}
+
+impl Repository {
+    /// Reads an object.
+    #[must_use]
+    pub fn of(object: &Value) -> Self {
+        let registry = &object["spec"]["registry"];
+        let interval = crate::schedule::go_duration(text(object, "/spec/scanInterval")).filter(|it| !it.is_zero());
+        Self {
+            meta: Meta::of(object),
+            generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
+            access: Access::of(registry),
+            scan_request: text(&object["metadata"]["annotations"][SCAN_ANNOTATION], "").to_owned(),
+            interval: interval.unwrap_or(SCAN_INTERVAL).max(SCAN_INTERVAL_MIN),
+            shared_with: items(&registry["shareCredentialsWith"])
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect(),
+            packages: object["status"]["packages"].clone(),
+        }
+    }
+
+    /// The pause before the next scan, after so many in a row that were incomplete.
+    #[must_use]
+    pub fn scan_pause(&self, failures: u32) -> Duration {
+        if failures == 0 { self.interval } else { Backoff::LIFECYCLE.wait(failures, None).min(self.interval) }
+    }
+
+    /// `.Application.Package.Registry` for templates in a namespace.
+    ///
+    /// What a template sees, the author of the package and every user of the namespace can have. So `dockercfg` has no
+    /// entry unless the repository shares its credentials with the namespace, and then only that of this registry.
+    #[must_use]
+    pub fn for_templates(&self, namespace: &str) -> Option<Value> {
+        let access = self.access.as_ref().ok()?;
+        let mut auths = json!({});
+        if let Some(Credentials { user, password }) = &access.credentials
+            && self.shared_with.iter().any(|pattern| matches_glob(pattern, namespace))
+        {
+            auths[&access.host] = json!({"auth": STANDARD.encode(format!("{user}:{password}"))});
+        }
+        Some(json!({
+            "name": self.meta.name,
+            "repository": access.address(),
+            "scheme": if access.plain_http { "HTTP" } else { "HTTPS" },
+            "ca": access.ca,
+            "dockercfg": STANDARD.encode(json!({"auths": auths}).to_string()),
+        }))
+    }
+}
+
+/// `.Application.Package` of templates. Without a registry an image is its digest alone.
+#[must_use]
+pub fn package_root(package: &crate::package::Package, registry: Option<Value>) -> Value {
+    let manifest = &package.manifest;
+    let prefix =
+        registry.as_ref().map(|it| format!("{}/{}@", text(it, "/repository"), manifest.name)).unwrap_or_default();
+    let mut images = serde_json::Map::new();
+    for (name, digest) in &package.images {
+        // Deckhouse spells names in camel case on a cluster and as they are elsewhere; both work here.
+        images.entry(camel_case(name)).or_insert_with(|| format!("{prefix}{digest}").into());
+        images.insert(name.clone(), format!("{prefix}{digest}").into());
+    }
+    let registry = registry.unwrap_or_else(|| {
+        json!({"name": super::LOCAL, "repository": "", "scheme": "", "ca": "", "dockercfg": STANDARD.encode(r#"{"auths":{}}"#)})
+    });
+    json!({"Name": manifest.name, "Version": manifest.version.to_string(), "Images": images, "Registry": registry})
+}
+
+fn camel_case(name: &str) -> String {
+    let mut words = name.split(['-', '_']);
+    let mut joined = words.next().unwrap_or_default().to_owned();
+    for mut letters in words.map(str::chars) {
+        joined.extend(letters.next().map(|first| first.to_ascii_uppercase()));
+        joined.extend(letters);
+    }
+    joined
+}

@@ -1,0 +1,105 @@
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use super::repository::{Access, Repository, package_root};
+use super::usage::{Kind, Objects, User, VERSION_FINALIZER, Write, plan};
+use super::*;
+use crate::package::{Package, PackageSource};
+
+fn source(more: &str) -> PackageSource {
+    let manifest =
+        format!("type: Application\nname: shop\nversion: 1.0.0\nstage: Preview\ndescriptions: {{en: x}}\n{more}");
+    PackageSource::new().with("package.yaml", &manifest)
+}
+
+#[test]
+fn names_cannot_lead_out_of_a_folder_or_a_registry() {
+    for (repository, package, version) in
+        [("r", "../x", "1.0.0"), ("r/s", "p", "1.0.0"), ("r", "p", "../1.0.0"), ("r", "p", "latest")]
+    {
+        assert!(VersionId::new(Some(repository), package, version).is_err(), "{repository} {package} {version}");
+    }
+    for address in ["host", "https://host/a", "u:secret@host/a", "host/a/../b", "host/a:tag", "host/a?x", "/a"] {
+        assert!(!Access::to(address).unwrap_err().message.contains("secret"));
+    }
+    let found = ["v1.2.3", "1.2.3", "v1.2", "v1.2.3-rc.1", "v1.2.3+b", "stable"]
+        .map(|tag| VersionId::discovered("r", "p", tag).is_some());
+    assert_eq!(found, [true, false, false, false, false, false]);
+}
+
+#[test]
+fn templates_get_credentials_of_one_registry_and_only_where_they_are_shared() {
+    let auth = STANDARD.encode("user:se:cret");
+    let config = json!({"auths": {"https://r.test/v1/": {"auth": auth}, "a.test": {"username": "x", "password": "y"}}});
+    let registry = json!({"repo": "r.test/p", "dockerCfg": STANDARD.encode(config.to_string()), "shareCredentialsWith": ["team-*"]});
+    let repository = Repository::of(&json!({"spec": {"registry": registry}}));
+    let seen = |namespace| {
+        let config = STANDARD.decode(text(&repository.for_templates(namespace).unwrap(), "/dockercfg")).unwrap();
+        serde_json::from_slice::<Value>(&config).unwrap()
+    };
+    assert_eq!(seen("team-a"), json!({"auths": {"r.test": {"auth": auth}}}));
+    assert_eq!(seen("guests"), json!({"auths": {}}));
+    assert!(!format!("{repository:?}").contains("cret"));
+
+    let digest = format!("sha256:{}", "0".repeat(64));
+    let package =
+        Package::load(source("").with("images_digests.json", &json!({"web-ui": digest}).to_string())).unwrap();
+    let image = format!("r.test/p/shop@{digest}");
+    assert_eq!(
+        package_root(&package, repository.for_templates("x"))["Images"],
+        json!({"web-ui": image, "webUi": image})
+    );
+}
+
+#[test]
+fn a_failed_scan_is_repeated_sooner_and_none_in_a_hot_loop() {
+    let pause = |interval: &str, failures| {
+        Repository::of(&json!({"spec": {"scanInterval": interval}})).scan_pause(failures).as_secs()
+    };
+    assert_eq!(
+        [pause("", 0), pause("1h30m", 0), pause("1s", 0), pause("1h", 1), pause("1h", 50)],
+        [21_600, 5400, 10, 15, 3600]
+    );
+}
+
+#[test]
+fn what_is_published_is_enough_to_check_settings_and_requirements() {
+    let more = "requirements: {kubernetes: {constraint: '>= 1.30'}}\nversionCompatibilityRules: {upgrade: {from: '1.0', allowSkipMinor: 1}}";
+    let schema =
+        "{type: object, x-private: 1, properties: {x-name: {type: string, x-example: a, x-deckhouse-immutable: true}}}";
+    let package = Package::load(source(more).with("openapi/settings.yaml", schema)).unwrap();
+    let status = metadata::describe(&package, Some(b"fixes: [A leak.]")).unwrap();
+    let published = json!({"type": "object", "additionalProperties": false, "properties": {"x-name": {"type": "string", "x-deckhouse-immutable": true}}});
+    assert_eq!(status["packageMetadata"]["changelog"], json!({"fixes": ["A leak."]}));
+    assert_eq!(status["packageMetadata"]["versionCompatibilityRules"]["upgrade"]["allowSkipMinor"], 1);
+    let outline = metadata::outline(&VersionId::new(None, "shop", "1.0.0").unwrap(), &status).unwrap();
+    assert_eq!(outline.settings_schema.unwrap().document(), &published);
+    assert_eq!(outline.manifest.requirements, package.manifest.requirements);
+    assert!(Package::load(source("versionCompatibilityRules: {upgrade: {form: '1'}}")).is_err());
+}
+
+#[test]
+fn a_version_that_left_its_repository_stays_until_its_last_user_has_upgraded() {
+    let version = json!({
+        "metadata": {"name": "v", "labels": {EXISTS_LABEL: "false"}, "finalizers": ["theirs", VERSION_FINALIZER]},
+        "spec": {"packageName": "shop", "packageVersion": "v1.0.0"},
+        "status": {"usedBy": [{"namespace": "n", "name": "a"}], "usedByCount": 1},
+    });
+    let package = Meta { name: "shop".to_owned(), ..Meta::default() };
+    let status = json!({"availableRepositories": [], "releaseChannels": {}, "instances": {"n": [{"name": "a"}]}, "instancesOverall": 1});
+    let with_installed = |installed: &str| {
+        let user = User::of(&json!({
+            "metadata": {"namespace": "n", "name": "a"}, "spec": {"packageName": "shop", "packageVersion": "v2.0.0"},
+            "status": {"currentVersion": {"version": installed}},
+        }));
+        let (versions, packages) = (vec![Published::of(&version).unwrap()], vec![(package.clone(), status.clone())]);
+        plan(&Objects { versions, packages, users: vec![user], ..Objects::default() })
+    };
+    assert_eq!(with_installed("1.0.0"), []);
+    let released = Write::Finalizers(Kind::Version, Meta::of(&version), vec!["theirs".to_owned()]);
+    assert_eq!(
+        with_installed("2.0.0"),
+        [released, Write::Delete(Kind::Version, Meta::of(&version)), Write::Delete(Kind::Package, package)]
+    );
+}
