@@ -19,6 +19,7 @@ use crate::report::{Exit, Report};
 use crate::runs::RunLog;
 use crate::{app, cli, https};
 
+pub mod admission;
 mod config;
 mod election;
 mod fleet;
@@ -101,7 +102,7 @@ fn allow_many_connections() {
 
 /// What the HTTPS server of every replica serves.
 fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
-    crate::debug::api::router(Arc::clone(shared))
+    crate::debug::api::router(Arc::clone(shared)).merge(admission::router(Arc::clone(shared)))
 }
 
 impl Operator {

@@ -1,0 +1,228 @@
+//! Whether an Application may be created or changed.
+//!
+//! [`Review::triage`] admits what needs no package, so that finalizers, annotations and maintenance never depend on a
+//! registry. For the rest the caller gathers [`Facts`], and [`Review::decide`] reports all violations together.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use serde_json::Value;
+
+use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
+use crate::event::Failure;
+use crate::identity::ApplicationId;
+use crate::package::{Package, Problem};
+use crate::requirement::{ModuleRequirement, Platform, Requirements};
+use crate::values::{SETTINGS, effective_settings};
+
+#[cfg(test)]
+mod tests;
+
+/// A request to write an Application.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Review {
+    /// The object as it is to be.
+    pub new: Value,
+    /// The object as it is; absent for a creation.
+    pub old: Option<Value>,
+}
+
+/// What a decision is made of, beside the request.
+#[derive(Debug, Clone)]
+pub struct Facts {
+    /// The version that is asked for, or why there is none.
+    pub package: Result<Package, Failure>,
+    /// The platform in the namespace.
+    pub platform: Platform,
+    /// Package and requirements of other Applications of the namespace; those that this one leads to are enough.
+    pub neighbours: Vec<(String, Requirements)>,
+    /// An Application of this name is still being removed.
+    pub removing: bool,
+}
+
+/// One reason to refuse.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    /// For example `spec.settings.replicas`.
+    pub field: String,
+    /// What is wrong with it.
+    pub failure: Failure,
+}
+
+/// The answer: admitted if there are no violations.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Decision {
+    /// Why not.
+    pub violations: Vec<Violation>,
+    /// Shown to the user either way.
+    pub warnings: Vec<String>,
+    /// The effective settings, if they fit the schema: `check-settings` of the package is still to be asked about them.
+    pub settings: Option<Value>,
+}
+
+impl Decision {
+    /// Adds a violation.
+    pub fn refuse(&mut self, field: &str, failure: Failure) {
+        let violation = Violation { field: field.to_owned(), failure };
+        if !self.violations.contains(&violation) {
+            self.violations.push(violation);
+        }
+    }
+
+    /// All violations, one a line, each with its hint.
+    #[must_use]
+    pub fn message(&self) -> String {
+        let line = |Violation { field, failure }: &Violation| {
+            let hint = failure.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
+            format!("{field}: {}: {}{hint}", failure.reason, failure.message)
+        };
+        match self.violations.as_slice() {
+            [one] => line(one),
+            all => format!("{} violations:\n* {}", all.len(), all.iter().map(line).collect::<Vec<_>>().join("\n* ")),
+        }
+    }
+
+    fn refuse_settings(&mut self, problems: Vec<Problem>) {
+        for Problem { reason, path, message, hint, .. } in problems {
+            let dot = if path.is_empty() || path.starts_with('[') { "" } else { "." };
+            self.refuse(&format!("{SETTINGS}{dot}{path}"), Failure { hint, ..Failure::new(&reason, message) });
+        }
+    }
+}
+
+impl Review {
+    /// The decision, if it needs no facts.
+    #[must_use]
+    pub fn triage(&self) -> Option<Decision> {
+        let (new, old) = (&self.new, self.old.as_ref()?);
+        if Meta::of(old).deleting {
+            let warning = "the Application is being deleted: the change has no effect; create it again once it is gone";
+            let warnings = (new["spec"] != old["spec"]).then(|| warning.to_owned()).into_iter().collect();
+            return Some(Decision { warnings, ..Decision::default() });
+        }
+        (VersionId::of(new) == VersionId::of(old) && settings_of(new) == settings_of(old)).then(Decision::default)
+    }
+
+    /// Checks everything that can be checked.
+    #[must_use]
+    pub fn decide(&self, facts: &Facts) -> Decision {
+        let mut decision = Decision::default();
+        if let Err(bad) = ApplicationId::new(text(&self.new, "/metadata/namespace"), text(&self.new, "/metadata/name"))
+        {
+            decision.refuse(
+                "metadata.name",
+                Failure::new("BadName", bad.to_string()).hint("names of objects are made of it"),
+            );
+        }
+        if facts.removing {
+            let failure = Failure::new("RemovalInProgress", "an Application of this name is still being removed");
+            decision
+                .refuse("metadata.name", failure.hint("wait until it is gone; `barbless why` says what it waits for"));
+        }
+        match &facts.package {
+            Ok(package) => {
+                self.check_settings(package, &mut decision);
+                check_requirements(package, facts, &mut decision);
+            }
+            Err(failure) => {
+                let field = match failure.reason.as_str() {
+                    "RepositoryNotFound" => "spec.packageRepositoryName",
+                    "PackageNotFound" => "spec.packageName",
+                    "BadName" => "spec",
+                    _ => "spec.packageVersion",
+                };
+                decision.refuse(field, failure.clone());
+            }
+        }
+        decision
+    }
+
+    fn check_settings(&self, package: &Package, decision: &mut Decision) {
+        let mut settings = settings_of(&self.new);
+        let previous = self.previous(package);
+        // Rules with `oldSelf` are of one schema; frozen fields stay frozen across versions.
+        let comparable = previous.as_ref().filter(|(_, same_version)| *same_version).map(|(previous, _)| previous);
+        decision.settings =
+            effective_settings(package, &settings, comparable).map_err(|it| decision.refuse_settings(it)).ok();
+        if let (Some(schema), Some((previous, _))) = (&package.settings_schema, &previous) {
+            schema.fill_defaults(&mut settings);
+            decision.refuse_settings(schema.check_immutable(SETTINGS, previous, &settings).err().unwrap_or_default());
+        }
+    }
+
+    /// The settings that were applied last, or else those of the old spec; and whether they are of the same version.
+    fn previous(&self, package: &Package) -> Option<(Value, bool)> {
+        let (old, wanted) = (self.old.as_ref()?, VersionId::of(&self.new).ok());
+        if let Some(applied) = old.pointer("/status/lastAppliedConfiguration") {
+            return Some((applied.clone(), VersionId::installed(old) == wanted));
+        }
+        let (mut settings, same_version) = (settings_of(old), VersionId::of(old).ok() == wanted);
+        if let Some(schema) = package.settings_schema.as_ref().filter(|_| same_version) {
+            schema.fill_defaults(&mut settings);
+        }
+        Some((settings, same_version))
+    }
+}
+
+fn settings_of(application: &Value) -> Value {
+    application.pointer("/spec/settings").filter(|it| !it.is_null()).cloned().unwrap_or_else(|| serde_json::json!({}))
+}
+
+/// Whether the catalogue offers a version of a repository that is scanned.
+///
+/// # Errors
+/// `PackageNotFound`, `VersionNotFound` or `VersionIsDraft`.
+pub fn offered(id: &VersionId, has_package: bool, version: Option<&Published>) -> Result<(), Failure> {
+    let (reason, message) = match version {
+        Some(Published { draft: None, .. }) => return Ok(()),
+        Some(Published { draft: Some(why), meta, .. }) => {
+            ("VersionIsDraft", format!("ApplicationPackageVersion '{}' is a draft: {why}", meta.name))
+        }
+        None if has_package => ("VersionNotFound", format!("there is no ApplicationPackageVersion for {id}")),
+        None => ("PackageNotFound", format!("there is no ApplicationPackage '{}'", id.package())),
+    };
+    let scan = format!("kubectl annotate --overwrite packagerepository {} {SCAN_ANNOTATION}=$RANDOM", id.repository());
+    Err(Failure::new(reason, message).hint(format!("`kubectl get apv` lists versions; `{scan}` looks for new ones")))
+}
+
+fn check_requirements(package: &Package, facts: &Facts, decision: &mut Decision) {
+    let (name, requirements) = (&package.manifest.name, &package.manifest.requirements);
+    for unmet in requirements.unmet(&facts.platform.clone().seen_by(name)) {
+        decision.refuse("spec.packageVersion", Failure::new(&unmet.reason, unmet.to_string()));
+    }
+    if let Some(cycle) = cycle(name, requirements, facts) {
+        let failure =
+            Failure::new("DependencyCycle", format!("packages would require each other: {}", cycle.join(" -> ")));
+        decision.refuse("spec.packageVersion", failure.hint("once one is suspended, none could be installed again"));
+    }
+}
+
+/// What must be installed first: one of each group. Conditional requirements and `noneOf` wait for nothing.
+pub fn needs(requirements: &Requirements) -> impl Iterator<Item = &[ModuleRequirement]> {
+    let modules = &requirements.modules;
+    modules.mandatory.chunks(1).chain(modules.any_of.iter().map(|group| group.modules.as_slice()))
+}
+
+/// The shortest chain by which a package waits for itself if the namespace is installed from nothing.
+fn cycle<'a>(name: &'a str, own: &'a Requirements, facts: &'a Facts) -> Option<Vec<&'a str>> {
+    fn awaited<'a>(requirements: &'a Requirements, there: &BTreeSet<&str>) -> Vec<&'a str> {
+        let open = needs(requirements).filter(|group| !group.iter().any(|it| there.contains(it.name.as_str())));
+        open.flatten().map(|it| it.name.as_str()).collect()
+    }
+    let mut there: BTreeSet<&str> = facts.platform.modules.keys().map(String::as_str).collect();
+    while let Some((next, _)) =
+        facts.neighbours.iter().find(|(name, it)| !there.contains(name.as_str()) && awaited(it, &there).is_empty())
+    {
+        there.insert(next);
+    }
+    let (mut chains, mut visited) = (VecDeque::from([(vec![name], own)]), BTreeSet::new());
+    while let Some((chain, requirements)) = chains.pop_front() {
+        for next in awaited(requirements, &there).into_iter().filter(|next| visited.insert(*next)) {
+            let chain = [&chain[..], &[next]].concat();
+            if next == name {
+                return Some(chain);
+            }
+            chains.extend(facts.neighbours.iter().filter(|(name, _)| name == next).map(|(_, it)| (chain.clone(), it)));
+        }
+    }
+    None
+}
