@@ -3,12 +3,14 @@
 //! A [`Stage`] is a cluster, a folder of packages and a configuration. Operators run on it in this process or as programs;
 //! they have the namespace of the test for their Lease and their Applications.
 
+mod admission;
 mod api;
 mod debug;
 mod election;
 mod isolation;
 mod killed;
 mod life;
+mod packages;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,0 +1,234 @@
+//! From `barbless package push` to an installed application, with a real registry.
+
+mod registry;
+
+use std::sync::Arc;
+
+use barbless::catalogue::Catalogue;
+use barbless::cli::{Cli, Command};
+use barbless::operator::{Config, Operator, admission};
+use barbless_cluster::Cluster;
+use barbless_domain::catalogue::usage::{Kind, REPOSITORY_FINALIZER, VERSION_FINALIZER};
+use barbless_domain::catalogue::{DRAFT_LABEL, EXISTS_LABEL, SCAN_ANNOTATION, VersionId};
+use barbless_domain::package::PackageSource;
+use base64::prelude::*;
+use clap::Parser as _;
+use registry::Registry;
+use serde_json::{Value, json};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Stage, condition, eventually, plain};
+
+const API: &str = "deckhouse.io/v1alpha1";
+
+#[tokio::test]
+async fn a_bundle_keeps_its_digest_from_folder_to_layout_to_registry_and_back() {
+    let Some(registry) = Registry::start().await else { return };
+    let run = async |line: &str| registry.command(&format!("{line} --ca-file ca.pem")).await;
+    let source = plain("shop", "1.0.0", "");
+    registry.write(&source);
+    let built = registry.command("build source -o layout").await.unwrap();
+    assert!(run("push layout ROOT --channel stable").await.unwrap().ends_with(&built));
+    assert!(run("push source ROOT").await.unwrap().ends_with(&built), "the same files are the same image");
+    assert_eq!(run("pull ROOT/shop:stable -o copy").await.unwrap(), built);
+    assert_eq!(run(&format!("pull ROOT/{built} -o files --unpack")).await.unwrap(), built);
+    assert_eq!(barbless::bundle::read(&registry.path("files")).unwrap(), source);
+
+    registry.write(&source.with("values.yaml", "a: 1"));
+    for (outcome, expected) in [
+        (run("push source ROOT").await, "VersionExists"),
+        (run("pull ROOT/shop:v2.0.0 -o copy").await, "VersionNotFound"),
+        (run("pull ROOT/shop:v1.0.0 -o files --unpack").await, "not empty"),
+        (run("pull ROOT/shop:v1.0.0 -o copy -u test --password-stdin").await, "RegistryUnauthorized"),
+        (registry.command("pull ROOT/shop:v1.0.0 -o copy").await, "certificate"),
+        (registry.command("build source -o source/out").await, "inside the package"),
+    ] {
+        assert!(outcome.as_ref().is_err_and(|it| it.contains(expected)), "{expected}: {outcome:?}");
+    }
+}
+
+/// A package that shows its image and its pull secret.
+fn shop(name: &str, version: &str, word: &str) -> PackageSource {
+    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a-config"}, "data": {
+        "word": word, "image": "{{ .Application.Package.Images.web }}", "pull": "{{ .Application.Package.Registry.dockercfg }}",
+    }});
+    plain(name, version, "")
+        .with("templates/config.yaml", &config.to_string())
+        .with("images_digests.json", &format!(r#"{{"web": "sha256:{:064}"}}"#, 0))
+}
+
+async fn request(client: &kube::Client, method: &str, path: &str, body: Value) -> Value {
+    let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+    let request = axum::http::Request::builder().method(method).uri(path).header("content-type", kind);
+    client.request(request.body(body.to_string().into_bytes()).unwrap()).await.unwrap()
+}
+
+/// Waits for an object of the catalogue; one that is not there is null.
+async fn until(stage: &Stage, kind: Kind, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    eventually(&format!("{kind:?} {name}"), async || {
+        let object = stage.cluster.catalogue_object(kind, name).await.unwrap().unwrap_or_default();
+        if holds(&object) { Ok(object) } else { Err(object.to_string()) }
+    })
+    .await
+}
+
+/// The catalogue as the leader of a whole cluster keeps it. The operators of a stage have one namespace.
+async fn scanner(stage: &Stage) -> AbortOnDropHandle<()> {
+    stage.api.alone().await;
+    let cluster = Cluster::new(barbless::app::client_by(stage.api.seen_by_the_program(stage.api.router()), "default"));
+    let catalogue = Catalogue::new(cluster.clone(), vec![stage.path("packages")], None);
+    AbortOnDropHandle::new(tokio::spawn(async move { catalogue.run(cluster, None).await }))
+}
+
+/// The answers of a replica for the whole cluster that has just started and does not lead.
+async fn reviews<const N: usize>(stage: &Stage, specs: [Value; N]) -> [Value; N] {
+    let Command::Operator(args) = Cli::parse_from(["barbless", "operator"]).command else {
+        panic!("it is an operator")
+    };
+    let config = Config::new(&args, stage.api.namespace()).unwrap();
+    let replica = Box::pin(Operator::start(stage.api.client(), crate::world::sandbox(), config)).await.unwrap();
+    let webhook = barbless::app::client_by(admission::router(Arc::clone(replica.shared())), "default");
+    let mut answers = specs;
+    for spec in &mut answers {
+        let object = json!({"metadata": {"namespace": stage.api.namespace(), "name": "b"}, "spec": spec});
+        let review = json!({"request": {"uid": "1", "operation": "CREATE", "object": object}});
+        *spec = request(&webhook, "POST", &format!("{}?timeout=30s", admission::PATH), review).await["response"].take();
+    }
+    answers
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
+    let Some(mut registry) = Registry::start().await else { return };
+    let stage = Stage::new().await;
+    let (client, namespace) = (stage.api.client(), stage.api.namespace());
+    // Of the repository and of its package.
+    let name = &format!("r-{namespace}");
+    let (all, version) = (format!("/apis/{API}/packagerepositories"), |tag: &str| format!("{name}-{name}-{tag}"));
+    let edit = async |patch| request(&client, "PATCH", &format!("{all}/{name}"), patch).await;
+    let scanned = async |outcome: &str| {
+        until(&stage, Kind::Repository, name, |it| condition(it, "LastOperationScanFinished") == outcome).await
+    };
+    let spec = |version: &str, settings: Value| json!({"packageRepositoryName": name, "packageName": name, "packageVersion": version, "settings": settings});
+    let pull_secret = |auths: Value| json!(BASE64_STANDARD.encode(json!({"auths": auths}).to_string()));
+
+    registry.push(&shop(name, "1.0.0", "first"), "--channel stable").await;
+    let _scanner = scanner(&stage).await;
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
+    request(&client, "POST", &all, repository).await;
+    assert_eq!(scanned("True/Succeeded").await["status"]["packagesCount"], 1);
+    let published =
+        until(&stage, Kind::Version, &version("v1.0.0"), |it| it["metadata"]["labels"][DRAFT_LABEL] == "false").await;
+    assert_eq!(published["status"]["packageSchemas"]["settingsSchema"]["properties"]["word"]["default"], "hello");
+
+    // What was scanned is installed, wherever the tag has moved; and the package sees no password.
+    registry.push(&shop(name, "1.0.0", "moved"), "--force").await;
+    edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "1"}}})).await;
+    scanned("False/TagMoved").await;
+    std::fs::create_dir(stage.path("data")).unwrap();
+    let operator = stage.operator(&[&format!("--data-dir={}", stage.path("data").display())]).await;
+    stage
+        .cluster
+        .put_application(&stage.id("a"), &serde_json::from_value(spec("v1.0.0", json!({}))).unwrap())
+        .await
+        .unwrap();
+    stage.ready("a").await;
+    let image = format!("{}/packages/{name}@sha256:{:064}", registry.host, 0);
+    assert_eq!(
+        stage.config_map("a-config").await["data"],
+        json!({"word": "first", "image": image, "pull": pull_secret(json!({}))})
+    );
+    let used = until(&stage, Kind::Version, &version("v1.0.0"), |it| {
+        it["status"]["usedByCount"] == 1 && it["metadata"]["finalizers"][0] == VERSION_FINALIZER
+    })
+    .await;
+    assert_eq!(used["status"]["usedBy"], json!([{"namespace": namespace, "name": "a"}]));
+    let aggregate = json!({
+        "availableRepositories": [name], "releaseChannels": {name: {"stable": "v1.0.0"}},
+        "instances": {namespace: [{"name": "a"}]}, "instancesOverall": 1,
+    });
+    until(&stage, Kind::Package, name, |it| it["status"] == aggregate).await;
+
+    // The password changes: an upgrade waits for the new one, and sharing it renders the application again.
+    registry.require_password(1);
+    registry.push(&shop(name, "2.0.0", "second"), "").await;
+    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    stage.until("a", "locked out", |it| it["status"].to_string().contains("401 Unauthorized")).await;
+    edit(json!({"spec": {"registry": {"password": "second-secret"}}})).await;
+    stage.shows("a", "word", json!("second")).await;
+    stage.ready("a").await;
+    edit(json!({"spec": {"registry": {"shareCredentialsWith": [namespace]}}})).await;
+    stage
+        .shows(
+            "a",
+            "pull",
+            pull_secret(json!({&registry.host: {"auth": BASE64_STANDARD.encode("test:second-secret")}})),
+        )
+        .await;
+    until(&stage, Kind::Version, &version("v2.0.0"), |it| it["metadata"]["labels"][DRAFT_LABEL] == "false").await;
+
+    // A version that nobody uses goes with its tag.
+    std::fs::remove_dir_all(
+        registry.path(&format!("storage/docker/registry/v2/repositories/packages/{name}/_manifests/tags/v1.0.0")),
+    )
+    .unwrap();
+    edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "2"}}})).await;
+    until(&stage, Kind::Version, &version("v1.0.0"), Value::is_null).await;
+
+    // The registry is down: nothing is withdrawn, a new process has the bundle on disk, admission has the published schema.
+    registry.process.kill().await.unwrap();
+    edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "3"}}})).await;
+    until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Error" && it["status"]["packagesCount"] == 1)
+        .await;
+    let restarted = |cache| Catalogue::new(stage.cluster.clone(), Vec::new(), cache).bundles(Some(name), name);
+    assert_eq!(restarted(Some(stage.path("data/bundles"))).fetch("2.0.0").await, Ok(shop(name, "2.0.0", "second")));
+    assert_eq!(restarted(None).fetch("2.0.0").await.unwrap_err().reason, "RegistryUnavailable");
+    let [good, bad, absent] =
+        reviews(&stage, [spec("v2.0.0", json!({})), spec("v2.0.0", json!({"word": 1})), spec("v3.0.0", json!({}))])
+            .await;
+    assert!(good["allowed"] == true && good["warnings"].to_string().contains("left to the installation"), "{good}");
+    assert!(bad["status"].to_string().contains("spec.settings.word: BadType"), "{bad}");
+    assert!(absent["status"].to_string().contains("no ApplicationPackageVersion"), "{absent}");
+
+    // The repository stays for its last application, and takes its versions and packages along.
+    until(&stage, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER).await;
+    request(&client, "DELETE", &format!("{all}/{name}"), json!({})).await;
+    stage.delete("a").await;
+    for (kind, name) in [(Kind::Repository, name), (Kind::Version, &version("v2.0.0")), (Kind::Package, name)] {
+        until(&stage, kind, name, Value::is_null).await;
+    }
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn folders_are_published_and_a_broken_package_stays_a_draft() {
+    let stage = Stage::new().await;
+    let name = &format!("f-{}", stage.api.namespace());
+    let version = |tag: &str| format!("local-{name}-{tag}");
+    stage.publish(&plain(name, "1.0.0", "category: Shops"));
+    stage.publish(&plain(name, "2.0.0", "catgory: Shops"));
+    stage.install("a", name, json!({})).await;
+    let scanner = scanner(&stage).await;
+    until(&stage, Kind::Version, &version("v1.0.0"), |it| it["status"]["packageMetadata"]["category"] == "Shops").await;
+    let broken =
+        until(&stage, Kind::Version, &version("v2.0.0"), |it| condition(it, "MetadataLoaded") == "False/UnknownKey")
+            .await;
+    assert_eq!(broken["metadata"]["labels"][DRAFT_LABEL], "true");
+    std::fs::rename(stage.path("packages").join(name), stage.path("removed")).unwrap();
+    until(&stage, Kind::Version, &version("v2.0.0"), Value::is_null).await;
+    until(&stage, Kind::Version, &version("v1.0.0"), |it| it["metadata"]["labels"][EXISTS_LABEL] == "false").await;
+    stage.delete("a").await;
+    until(&stage, Kind::Version, &version("v1.0.0"), Value::is_null).await;
+    drop(scanner);
+
+    // Two versions whose usual names are the same get an object each.
+    let ids = [(name.clone(), "b-c"), (format!("{name}-b"), "c")]
+        .map(|(repository, package)| VersionId::new(Some(&repository), package, "1.0.0").unwrap());
+    for (index, id) in ids.iter().enumerate() {
+        stage.cluster.publish_version(id, Ok(&json!({}))).await.unwrap();
+        assert_eq!(
+            stage.cluster.package_version(id).await.unwrap().unwrap()["metadata"]["name"],
+            id.object_names()[index]
+        );
+    }
+}
