@@ -44,8 +44,12 @@ fn no_operator(namespace: &str, message: &str) -> Report {
 pub(super) async fn ask(session: &Session<'_>, query: &Query) -> Result<Value, Report> {
     let config = configuration(session).await?;
     // Before the connection is made: a credential plugin may wait for the user.
-    let request = with_credentials(&config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
+    let mut request = with_credentials(&config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
     let tls = config.rustls_client_config().map_err(|error| Report::of("BadKubeconfig", &error))?;
+    if !tls.client_auth_cert_resolver.has_certs() {
+        // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
+        request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));
+    }
     let name = ServerName::try_from(SERVER_NAME).expect("the constant is a host name");
     let stream = TlsConnector::from(Arc::new(tls)).connect(name, dial(session).await?).await.map_err(|error| {
         Report::of("OperatorNotVerified", &error)

@@ -73,7 +73,8 @@ impl Reader<'_> {
             }
             (View::Tree | View::Why, Scope::One(id)) => {
                 let application = application(self.cluster, id).await?;
-                let tree = Box::pin(tree::read(self.cluster, id)).await;
+                let mut tree = Box::pin(tree::read(self.cluster, id)).await;
+                tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
                 let document = match view {
                     View::Tree => json!({"application": row(&application), "objects": tree.roots, "notes": tree.notes}),
                     _ => json!(Box::pin(why::explain(self, &status(&application), &tree)).await),
@@ -138,9 +139,16 @@ pub(super) fn status(application: &Value) -> Value {
     for field in ["generation", "finalizers"] {
         document[field] = application["metadata"][field].clone();
     }
-    for field in
-        ["observedGeneration", "conditions", "tracking", "urls", "recentRuns", "deletionStep", "suspensionStep"]
-    {
+    for field in [
+        "observedGeneration",
+        "conditions",
+        "health",
+        "tracking",
+        "urls",
+        "recentRuns",
+        "deletionStep",
+        "suspensionStep",
+    ] {
         document[field] = application["status"][field].clone();
     }
     document

@@ -126,6 +126,7 @@ pub(super) fn status(it: &Value, style: Style) -> String {
         ("package", format!("{} {}", cell(&it["package"]), cell(&it["version"]))),
         ("installed", cell(&it["currentVersion"])),
         ("state", said(&it["state"], &it["message"])),
+        ("health", said(&it["health"]["status"], &it["health"]["message"])),
         ("help", cell(&it["tip"])),
         (
             "generation",

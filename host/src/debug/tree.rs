@@ -109,6 +109,22 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
 }
 
+/// Takes the verdicts of custom checks from `status.health`: only the operator has their scripts. Those of built-in checks
+/// stay, since they are newer.
+pub(super) fn take_verdicts(roots: &mut [Node], reported: &Value) {
+    let below = |part: &str| if part.is_empty() { String::new() } else { format!("{part}/") };
+    for node in roots.iter_mut().filter(|node| !node.uid.is_empty()) {
+        let ObjectRef { gvk, namespace, name } = &node.object;
+        let key = format!("{}{}:{}{name}", below(&gvk.group), gvk.kind, below(namespace));
+        if let Some(resource) = list(&reported["resources"]).iter().find(|it| it["resource"] == key)
+            && !matches!(text_of(&resource["check"]), "" | "built-in")
+            && let Ok(verdict) = text_of(&resource["status"]).parse()
+        {
+            node.health = Some(Health::new(verdict, text_of(&resource["message"])));
+        }
+    }
+}
+
 fn owner(object: &Value) -> Option<&str> {
     let owners = list(&object["metadata"]["ownerReferences"]);
     owners.iter().find(|it| it["controller"] == true).or(owners.first())?["uid"].as_str()

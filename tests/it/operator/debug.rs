@@ -43,7 +43,11 @@ impl Desk {
     async fn run(&self, line: &str) -> (i32, String) {
         let mut program = self.stage.program();
         program.env("BARBLESS_OPERATOR_NAMESPACE", self.stage.api.namespace());
-        outcome(program.env("BARBLESS_OPERATOR_TOKEN_FILE", self.stage.path("token")), line).await
+        // A development cluster needs no credentials.
+        if self.stage.api.is_real() {
+            program.env("BARBLESS_OPERATOR_TOKEN_FILE", self.stage.path("token"));
+        }
+        outcome(&mut program, line).await
     }
 
     /// Waits until a command succeeds and prints all of this.
@@ -74,7 +78,7 @@ async fn why_names_the_crashing_container_and_notices_that_the_operator_is_down(
     stage.publish(&barbless::bundle::read(&root().join("examples/broken")).unwrap());
     stage.cluster.create_application(&stage.id("shop"), "broken", "0.1.0", &json!({})).await.unwrap();
     desk.shows("why shop", &["operator: has not reported on generation 1"]).await;
-    let operator = stage.operator(&[]).await;
+    let operator = stage.operator_on(stage.api.router(), &[]).await;
     // A control plane without a kubelet has no logs.
     let log = if stage.api.is_real() { "" } else { "fatal: GREETING is not set" };
     let chain =

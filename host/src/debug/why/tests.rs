@@ -89,3 +89,13 @@ fn a_ready_status_is_doubted_when_nobody_keeps_it_up_to_date() {
     assert_eq!(causes(&status, Operator::Unknown(String::new())), 1);
     assert_eq!(causes(&status, Operator::Running(String::new())), 1);
 }
+
+#[test]
+fn the_verdict_of_a_custom_check_is_followed() {
+    let mut roots = tree::build(&[object("example.com/v1", "Database", "db", "", &json!({}))], &[]);
+    for (check, length) in [("built-in", 0), ("example.com/Database", 1)] {
+        let resource = json!({"resource": "example.com/Database:shop/db", "status": "Degraded", "check": check});
+        tree::take_verdicts(&mut roots, &json!({"resources": [resource]}));
+        assert_eq!(worst_path(&roots).len(), length);
+    }
+}

@@ -2,7 +2,7 @@
 //! `kube-system` and play the proxy of the API server, which refuses loopback addresses.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -21,6 +21,8 @@ use serde_json::{Value, json};
 use super::{SECURE, eventually, outcome};
 use crate::world::sandbox;
 
+const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless";
+
 /// An operator in `default`, the applications `default/web` and `kube-public/other`, and the group `support`, which may
 /// inspect `default`.
 struct Site {
@@ -29,6 +31,7 @@ struct Site {
     api: SocketAddr,
     leader: SocketAddr,
     bundle: String,
+    lease: Arc<Mutex<Value>>,
     _devcluster: DevCluster,
 }
 
@@ -119,13 +122,17 @@ impl Site {
         let bundle = TrustStore::new(cluster.clone(), "default", None).bundle().await.unwrap().unwrap();
         let trusted = bundle.clone();
         let proxy = axum::routing::get(move |request: Request| pod_proxy(leader, trusted.clone(), request));
+        let lease: Value = cluster.client().request(Request::get(LEASE).body(Vec::new()).unwrap()).await.unwrap();
+        let lease = Arc::new(Mutex::new(lease));
+        let shown = Arc::clone(&lease);
         let router = axum::Router::new()
+            .route(LEASE, axum::routing::get(move || std::future::ready(axum::Json(shown.lock().unwrap().clone()))))
             .route("/api/v1/namespaces/default/pods/https:pod:1/proxy/tunnel", proxy)
             .fallback_service(router);
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let api = listener.local_addr().unwrap();
         tokio::spawn(async { axum::serve(listener, router).await });
-        Self { cluster, api, leader, bundle, _devcluster: devcluster }
+        Self { cluster, api, leader, bundle, lease, _devcluster: devcluster }
     }
 
     /// Runs a command as a user, and expects this exit code and text.
@@ -144,11 +151,10 @@ impl Site {
         text
     }
 
-    async fn merge_into_lease(&self, annotations: Value) {
-        let request = Request::patch("/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless");
-        let body = json!({"metadata": {"annotations": annotations}}).to_string().into_bytes();
-        let request = request.header("content-type", "application/merge-patch+json").body(body).unwrap();
-        self.cluster.client().request_text(request).await.unwrap();
+    /// Changes what commands read on the Lease. In the cluster, the next renewal would take it back.
+    fn advertise(&self, address: &str, port: u16) {
+        self.lease.lock().unwrap()["metadata"]["annotations"] =
+            json!({"barbless.dev/secure-address": address, "barbless.dev/secure-port": port.to_string()});
     }
 }
 
@@ -181,6 +187,8 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
     ] {
         site.check(user, line, code, part).await;
     }
+    let bare = Request::get("/api/v1/dump").body(Body::empty()).unwrap();
+    assert_eq!(https(site.leader, &site.bundle, bare).await.status(), 401);
     for (command, view) in
         [("get", ""), ("status", "/status"), ("why", "/why"), ("tree", "/tree"), ("scheduler", "/scheduler")]
     {
@@ -201,14 +209,14 @@ async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_aske
     let site = Site::new().await;
     let alice = json!({"token": "of-alice"});
     // Nothing but the proxy leads from this port to the leader.
-    site.merge_into_lease(json!({"barbless.dev/secure-address": "", "barbless.dev/secure-port": "1"})).await;
+    site.advertise("", 1);
     site.check(&alice, "queue list", 0, "default.web").await;
     // No such Pod, and the port of a leader on this machine.
-    site.merge_into_lease(json!({"barbless.dev/secure-port": site.leader.port().to_string()})).await;
+    site.advertise("", site.leader.port());
     site.check(&alice, "queue list", 0, "default.web").await;
     let (_follower, address) = operator(&site.cluster, &[]).await;
     site.check(&alice, &format!("queue list --operator-address {address}"), 1, "NotLeader").await;
     let (_impostor, address) = operator(&site.cluster, &["--namespace=kube-public"]).await;
-    site.merge_into_lease(json!({"barbless.dev/secure-address": address.to_string()})).await;
+    site.advertise(&address.to_string(), 1);
     site.check(&alice, "queue list", 1, "OperatorNotVerified").await;
 }
