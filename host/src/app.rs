@@ -26,6 +26,8 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Package(command) => runtime()?.block_on(crate::catalogue::command::run(&command)),
         Command::Render(args) => render::command(&args),
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
+        Command::Health(args) => runtime()?.block_on(crate::health::command(&args)),
+        Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => crate::health::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(fixtures::command(&args)),
         Command::Debug(command) => runtime()?.block_on(crate::debug::command(&command)),
         Command::Runs(args) => history::runs(&args),

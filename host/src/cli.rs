@@ -10,12 +10,14 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::telemetry::LogFormat;
 
 mod debug;
+mod health;
 mod history;
 mod https;
 mod operator;
 pub mod package;
 
 pub use debug::{Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
+pub use health::{Health, HealthChecks};
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use https::Https;
 pub use operator::Operator;
@@ -61,6 +63,8 @@ pub enum Command {
     /// Look into the applications of a cluster.
     #[command(flatten)]
     Debug(DebugCommand),
+    /// Show the health of an application, or of the manifests in a file, as Argo CD judges it.
+    Health(Health),
     /// List the runs of hooks that are kept, or describe one.
     Runs(Runs),
     /// Print what hooks logged.
@@ -125,6 +129,9 @@ pub struct Dev {
     /// How the summary of --once is printed.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
+    /// Custom health checks.
+    #[command(flatten)]
+    pub health: HealthChecks,
 }
 
 /// `barbless devcluster`

@@ -129,6 +129,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let script = script(&args.package, args.settings.as_deref())?;
     let manifest = manifest(&args.package)?;
     grants(args.grants.as_deref())?;
+    crate::health::Assessor::load(&args.health)?;
     let name = args.name.clone().unwrap_or_else(|| default_name(&manifest.name));
     let id = identity(&args.namespace, &name)?;
 
@@ -365,6 +366,7 @@ async fn start(
     let metrics = Metrics::default();
     let services = Arc::new(Services {
         library: crate::driver::Library::default(),
+        health: crate::health::Assessor::load(&args.health)?,
         cluster: cluster.clone(),
         sandbox,
         runs,

@@ -179,6 +179,7 @@ impl Bench {
         let (platform, facts) = watch::channel(Platform::default());
         let services = Arc::new(Services {
             library: crate::driver::Library::default(),
+            health: crate::health::Assessor::default(),
             cluster,
             sandbox: app::sandbox(app::default_cache())?,
             runs: RunLog::in_memory(),

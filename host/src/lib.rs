@@ -16,6 +16,7 @@ pub mod catalogue;
 pub mod debug;
 mod devcluster;
 mod fixtures;
+pub mod health;
 mod history;
 pub mod https;
 mod inspect;

@@ -129,6 +129,7 @@ impl Operator {
             cluster: cluster.fenced(&fence),
             sandbox,
             library: Library::default(),
+            health: config.health.clone(),
             runs: runs.bounded(config.run_records_bytes),
             notices: Notices::default(),
             metrics: Metrics::default(),

@@ -167,6 +167,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
     let mut told = notices.subscribe();
     let services = Arc::new(Services {
         library: crate::driver::Library::default(),
+        health: crate::health::Assessor::default(),
         cluster: cluster.clone(),
         sandbox,
         runs: RunLog::in_memory(),

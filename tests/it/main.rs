@@ -7,6 +7,7 @@ mod architecture;
 mod bad_packages;
 mod cli;
 mod fixtures;
+mod health;
 mod hooks;
 mod hostile;
 mod life;

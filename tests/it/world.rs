@@ -102,6 +102,7 @@ impl World {
         let (platform, facts) = watch::channel(Platform::default());
         let services = Arc::new(Services {
             library: driver::Library::default(),
+            health: barbless::health::Assessor::default(),
             cluster: of_the_program,
             sandbox: sandbox(),
             runs,

@@ -666,6 +666,7 @@ impl From<&barbless_domain::status::Status> for ApplicationStatus {
                 tip: status.summary.tip.clone(),
             }),
             deletion_step: status.deletion_step.and_then(word),
+            health: status.health.as_deref().cloned(),
             tracking: status.tracking.as_ref().and_then(|tracking| serde_json::to_value(tracking).ok()),
             ..Self::default()
         }

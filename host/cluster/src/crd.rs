@@ -33,6 +33,18 @@ fn tracking(_: &mut SchemaGenerator) -> Schema {
     }})
 }
 
+fn health(_: &mut SchemaGenerator) -> Schema {
+    let text = json_schema!({"type": "string"});
+    json_schema!({"type": "object", "properties": {
+        "status": text,
+        "message": text,
+        "counts": {"type": "object", "additionalProperties": {"type": "integer", "minimum": 0}},
+        "resources": {"type": "array", "items": {"type": "object", "properties": {
+            "resource": text, "status": text, "message": text, "check": text,
+        }}},
+    }})
+}
+
 /// What a user wants of an application.
 #[derive(CustomResource, Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
@@ -248,6 +260,10 @@ pub struct ApplicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "tracking")]
     pub tracking: Option<Value>,
+    /// Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "health")]
+    pub health: Option<barbless_domain::health::ApplicationHealth>,
     /// Where users find it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub urls: Vec<Url>,

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration};
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
@@ -107,8 +108,8 @@ pub enum Event {
         /// Why it cannot be trusted; nothing if it can.
         problem: Option<String>,
     },
-    /// The health of the rendered workloads changed.
-    Health(Workloads),
+    /// The health of the rendered objects changed.
+    Health(std::sync::Arc<ApplicationHealth>),
     /// How far the apply, the rollback or the removal is that is under way. The last of these comes before the answer.
     Tracking(Tracking),
     /// Time has passed.
@@ -226,19 +227,4 @@ impl Failure {
         self.hint = Some(hint.into());
         self
     }
-}
-
-/// Health of the rendered workloads.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Workloads {
-    /// Nothing was observed yet.
-    Unknown,
-    /// The package renders none.
-    None,
-    /// All are well.
-    Healthy,
-    /// On the way; with the reason.
-    Progressing(String),
-    /// Broken; with the reason.
-    Degraded(String),
 }

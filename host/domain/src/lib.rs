@@ -19,6 +19,7 @@ pub mod event;
 #[cfg(test)]
 mod fixtures;
 pub mod grant;
+pub mod health;
 pub mod hook;
 pub mod identity;
 pub mod limits;

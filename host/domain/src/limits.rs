@@ -252,5 +252,13 @@ pub const TRACKING_BYTES: usize = 64 * 1024;
 pub const STATUS_MESSAGE_BYTES: usize = 4 * 1024;
 /// Shortest time between two writes of a status in which nothing but the progress of an apply is new.
 pub const TRACKING_INTERVAL: Duration = Duration::from_secs(1);
+/// Least time between two reports of the health of an application that have the same status.
+pub const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often an object is judged again whose health check read the clock or ran out of time.
+pub const HEALTH_RECHECK: Duration = Duration::from_secs(30);
+/// Resources that `status.health` lists.
+pub const HEALTH_RESOURCES: usize = 32;
+/// Bytes of the message of each of them.
+pub const HEALTH_MESSAGE_BYTES: usize = 512;
 /// Bytes of an annotation with decisions about field conflicts; what is longer is refused.
 pub const FIELD_CONFLICTS_BYTES: usize = 64 * 1024;

@@ -117,7 +117,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
-        Event::Health(workloads) => app.facts.workloads = workloads,
+        Event::Health(health) => app.facts.health = Some(health),
         Event::Tracking(tracking) => app.tracked(tracking),
         Event::Tick => app.tick(now),
     }

@@ -18,6 +18,7 @@ use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::{Draft, PatternOptions, Retrieve, Uri};
 use serde_json::{Map, Value};
 
+pub use self::rule::Expression;
 use self::rule::RuleTree;
 use crate::package::document::{Document, join, on_deep_stack, push};
 use crate::package::{Problem, nearest};

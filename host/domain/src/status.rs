@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Failure, Loaded, Recorded, Workloads};
+use crate::event::{Failure, Loaded, Recorded};
+use crate::health::{ApplicationHealth, Unhealthy};
 use crate::hook::Stage;
 use crate::limits::STATUS_MESSAGE_BYTES;
 use crate::pipeline::{
@@ -104,7 +105,8 @@ pub struct Facts {
     pub(crate) configured: Condition,
     pub(crate) hooks: Condition,
     pub(crate) manifests: Condition,
-    pub(crate) workloads: Workloads,
+    /// None until the objects were observed.
+    pub(crate) health: Option<Arc<ApplicationHealth>>,
     pub(crate) installed: bool,
     /// Another version was installed in place of an earlier one.
     pub(crate) updated: bool,
@@ -136,7 +138,7 @@ impl Default for Facts {
             configured: Condition::Unknown,
             hooks: Condition::Unknown,
             manifests: Condition::Unknown,
-            workloads: Workloads::Unknown,
+            health: None,
             installed: false,
             updated: false,
             suspended: false,
@@ -174,7 +176,11 @@ impl Facts {
 
     /// The objects are as rendered, and the first word on their health is still to come.
     pub(crate) fn awaits_health(&self) -> bool {
-        self.workloads == Workloads::Unknown && !self.maintained && self.held.is_none()
+        self.health.is_none() && !self.maintained && self.held.is_none()
+    }
+
+    pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
+        self.health.as_ref()?.unhealthy()
     }
 
     pub(crate) fn adopted(&mut self, loaded: &Loaded) {
@@ -227,7 +233,7 @@ impl Facts {
         self.suspended = true;
         self.manifests = Condition::Unknown;
         self.hooks = Condition::Unknown;
-        self.workloads = Workloads::Unknown;
+        self.health = None;
         self.held = None;
     }
 
@@ -263,6 +269,9 @@ pub struct Status {
     pub conditions: Vec<StatusCondition>,
     /// Whether waiting helps.
     pub activity: Activity,
+    /// Of its objects, while they are observed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<Arc<ApplicationHealth>>,
     /// Version whose objects were applied last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_version: Option<String>,
@@ -278,12 +287,21 @@ impl Status {
     /// Whether the other one says the same but for the progress of an apply. Such a status can wait a moment.
     #[must_use]
     pub fn same_but_for_tracking(&self, other: &Self) -> bool {
-        let Self { observed_generation, summary, conditions, activity, current_version, deletion_step, tracking: _ } =
-            self;
+        let Self {
+            observed_generation,
+            summary,
+            conditions,
+            activity,
+            health,
+            current_version,
+            deletion_step,
+            tracking: _,
+        } = self;
         *observed_generation == other.observed_generation
             && *summary == other.summary
             && *conditions == other.conditions
             && *activity == other.activity
+            && *health == other.health
             && *current_version == other.current_version
             && *deletion_step == other.deletion_step
     }
@@ -333,6 +351,7 @@ pub fn refused(generation: i64, why: &Failure) -> Status {
         },
         conditions: vec![condition("Ready")],
         activity: Activity::Stalled(reason.clone()),
+        health: None,
         current_version: None,
         deletion_step: None,
         tracking: None,
@@ -394,6 +413,7 @@ pub(crate) fn of(app: &App) -> Status {
         summary,
         conditions,
         activity: activity::of(app, &blockers),
+        health: facts.health.clone().filter(|_| !deleting),
         current_version: facts.version.clone(),
         deletion_step: facts.deletion,
         tracking: facts.tracking.clone(),
@@ -498,11 +518,9 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
         return list;
     }
     let requirements = blockers.iter().find(|blocker| blocker.reason == "RequirementsUnmet");
-    let scaled = match &facts.workloads {
-        Workloads::None | Workloads::Healthy => None,
-        Workloads::Unknown => Some(("Unknown", "Unknown".to_owned(), "nothing was observed yet".to_owned())),
-        Workloads::Progressing(why) => Some(("False", "Reconciling".to_owned(), why.clone())),
-        Workloads::Degraded(why) => Some(("False", "Degraded".to_owned(), why.clone())),
+    let scaled = match &facts.health {
+        None => Some(("Unknown", "Unknown".to_owned(), "nothing was observed yet".to_owned())),
+        Some(health) => health.unhealthy().map(|it| (it.status, it.reason.to_owned(), it.message)),
     };
     let installed = if let Some(blocker) = requirements {
         Some(no(blocker))
@@ -629,11 +647,10 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     if !facts.installed || facts.suspended {
         return make("Pending", progress(app), None);
     }
-    match &facts.workloads {
+    match facts.unhealthy() {
         _ if facts.manifests != Condition::True => make("Updating", progress(app), None),
-        Workloads::Degraded(why) => make("Degraded", why.clone(), None),
-        Workloads::Progressing(why) => make("Degraded", why.clone(), Some("a rollout is under way")),
-        Workloads::Unknown | Workloads::None | Workloads::Healthy => match &facts.held {
+        Some(Unhealthy { message, tip, .. }) => make("Degraded", message, tip),
+        None => match &facts.held {
             Some(version) => make(
                 "Ready",
                 format!("rolled back to the objects of version {version}"),

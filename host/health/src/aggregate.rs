@@ -43,6 +43,12 @@ impl Member {
         }
     }
 
+    /// The same object while nobody can tell whether or how it is in the cluster. One without a verdict stays without.
+    #[must_use]
+    pub fn unobserved(&self, health: &Health) -> Self {
+        Self { health: self.health.as_ref().map(|_| health.clone()), live: Some(Default::default()), ..self.clone() }
+    }
+
     /// `{group/}{Kind}:{namespace/}{name}`, as messages call it.
     pub fn name(&self) -> &str {
         &self.name

@@ -137,6 +137,9 @@ pub struct Test {
     pub package: PathBuf,
     /// Only cases whose name contains one of these.
     pub names: Vec<String>,
+    /// Run the health_test.yaml files of this folder of health checks, such as a checkout of Argo CD, instead.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["package", "names", "junit", "update", "grants"])]
+    pub health: Option<PathBuf>,
     /// Write a report in JUnit's XML to this file.
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,

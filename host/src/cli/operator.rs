@@ -63,6 +63,9 @@ pub struct Operator {
     /// Mebibytes of run records that are kept, of all applications together.
     #[arg(long, default_value_t = 16, value_name = "MIB")]
     pub run_records_mib: u16,
+    /// Custom health checks.
+    #[command(flatten)]
+    pub health: super::HealthChecks,
 }
 
 fn namespace(text: &str) -> Result<String, String> {

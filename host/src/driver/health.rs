@@ -1,37 +1,55 @@
-//! Health of what was applied: the objects of the release are watched, and the application is told when the worst of
-//! them changes. Nothing is polled.
+//! Health of what was applied: the objects of the release are watched and judged, and the application is told whenever a
+//! status or a message changes. The cluster is not polled.
+//!
+//! Verdicts are kept, not objects. The exception is an object whose check read the clock or ran out of time: it is judged
+//! again every [`HEALTH_RECHECK`].
+
+mod observe;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use barbless_cluster::{WatchEvent, WatchSpec};
-use barbless_domain::event::{Event, Workloads};
+use barbless_cluster::{Observation, WatchSpec};
+use barbless_domain::event::Event;
 use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::health::ApplicationHealth;
 use barbless_domain::hook::LabelSelector;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::Plan;
-use barbless_health::{Member, Verdict, aggregate, assess};
+use barbless_domain::identity::Gvk;
+use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
+use barbless_domain::release::ReleaseObject;
+use barbless_health::{Health, Verdict};
 use futures::StreamExt as _;
 use futures::stream::select_all;
 use serde_json::Value;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Context;
+use super::instance::LinkedComponent;
+use crate::health::{Assessed, Assessor, Component, summarize};
 
 /// Watches the objects of a release; ends when it is dropped.
 pub(super) struct Monitor {
-    digest: String,
+    /// Of the release and of the components that judge it: verdicts are valid for these alone.
+    digests: Vec<String>,
     _task: AbortOnDropHandle<()>,
 }
 
-/// Watches what a plan applies, unless just that is watched already.
-pub(super) fn watch(context: &Arc<Context>, plan: &Arc<Plan>) {
+/// Watches the objects of a release, unless just that is watched already.
+pub(super) fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObject]) {
+    let components = context.instance.current().map(|package| package.assessors.clone()).unwrap_or_default();
+    let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
     let mut monitor = context.instance.monitor();
-    if monitor.as_ref().is_some_and(|monitor| monitor.digest == plan.digest) {
+    if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests) {
         return;
     }
-    let task = tokio::spawn(run(Arc::clone(context), Arc::clone(plan)));
-    *monitor = Some(Monitor { digest: plan.digest.clone(), _task: AbortOnDropHandle::new(task) });
+    // Kinds without a check have no verdict and do not count.
+    let judged = objects.iter().filter(|one| {
+        context.services.health.covers(&one.object)
+            || (!components.is_empty() && Assessor::is_for_components(&one.object))
+    });
+    let task = tokio::spawn(run(Arc::clone(context), judged.cloned().collect(), components));
+    *monitor = Some(Monitor { digests, _task: AbortOnDropHandle::new(task) });
 }
 
 /// Stops watching.
@@ -39,76 +57,167 @@ pub(super) fn stop(context: &Context) {
     *context.instance.monitor() = None;
 }
 
-async fn run(context: Arc<Context>, plan: Arc<Plan>) {
-    // Kinds without a check have no verdict and do not count.
-    let expected: BTreeMap<ObjectRef, &Value> = plan
-        .objects()
-        .filter(|one| assess(&one.object).is_some())
-        .map(|one| (one.target.clone(), &one.object))
-        .collect();
-    if expected.is_empty() {
-        let _ = context.events.send(Event::Health(Workloads::None)).await;
-        return;
-    }
-    let kinds: BTreeSet<Gvk> = expected.keys().map(|target| target.gvk.clone()).collect();
-    let label = (INSTANCE_LABEL.to_owned(), context.instance.id.name().to_owned());
-    let streams = kinds.into_iter().map(|gvk| {
-        let spec = WatchSpec {
-            gvk: gvk.clone(),
-            namespace: Some(context.instance.id.namespace().to_owned()),
-            names: Vec::new(),
-            labels: Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() }),
-            fields: Vec::new(),
-        };
-        context.services.cluster.watch(spec).map(move |event| (gvk.clone(), event)).boxed()
-    });
-    let mut unsynced: BTreeSet<Gvk> = expected.keys().map(|target| target.gvk.clone()).collect();
-    let mut live: BTreeMap<ObjectRef, Arc<Value>> = BTreeMap::new();
-    let mut last = None;
-    let mut events = select_all(streams);
+async fn run(context: Arc<Context>, objects: Vec<ReleaseObject>, components: Vec<Arc<LinkedComponent>>) {
+    let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
+    let judge = Judge { context: &context, components: &components };
+    let (specs, mut selections) = judge.select(objects).await;
+    let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
+        let cluster = context.services.cluster.clone();
+        observe::relisting(move || cluster.observe_alone(spec.clone()).boxed()).map(move |seen| (index, seen)).boxed()
+    }));
+    let mut told: Option<(Arc<ApplicationHealth>, Instant)> = None;
+    let mut recheck_at = None;
     loop {
-        let next = tokio::select! {
-            next = events.next() => next,
+        if recheck_at.is_none() && selections.iter().flat_map(|it| &it.resources).any(|it| it.kept.is_some()) {
+            recheck_at = Some(Instant::now() + HEALTH_RECHECK);
+        }
+        let mut tell_at = None;
+        match (judge.summary(&selections), &told) {
+            (None, _) => {}
+            (Some(health), Some((last, _))) if health == **last => {}
+            // Each report is a write of the status, and the messages of a rollout change with every Pod.
+            (Some(health), Some((last, at))) if health.status == last.status && at.elapsed() < HEALTH_INTERVAL => {
+                tell_at = Some(*at + HEALTH_INTERVAL);
+            }
+            (Some(health), _) => {
+                let (health, _) = told.insert((Arc::new(health), Instant::now()));
+                let _ = context.events.send(Event::Health(Arc::clone(health))).await;
+            }
+        }
+        tokio::select! {
+            Some((index, seen)) = events.next() => selections[index].take(seen, &judge).await,
+            () = moment(tell_at) => {}
+            () = moment(recheck_at) => {
+                for selection in &mut selections {
+                    selection.recheck(&judge).await;
+                }
+                recheck_at = None;
+            }
             // The application is gone, or its loop has stopped.
             () = context.events.closed() => return,
-        };
-        let Some((gvk, event)) = next else { return };
-        match event {
-            WatchEvent::Synced(objects) => {
-                unsynced.remove(&gvk);
-                live.retain(|target, _| target.gvk != gvk);
-                live.extend(objects.into_iter().filter_map(|object| Some((ObjectRef::of(&object).ok()?, object))));
-            }
-            WatchEvent::Applied(object) => {
-                if let Ok(target) = ObjectRef::of(&object) {
-                    live.insert(target, object);
+        }
+    }
+}
+
+async fn moment(at: Option<Instant>) {
+    match at {
+        Some(at) => sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// The objects of one kind in one namespace, which have one watch.
+struct Selection {
+    /// Sorted by name.
+    resources: Vec<Resource>,
+    /// While a list is under way: the resources that it has had.
+    listed: Option<BTreeSet<usize>>,
+}
+
+struct Resource {
+    name: String,
+    /// What counts while it is not in the cluster.
+    absent: Assessed,
+    live: Option<Assessed>,
+    /// The object, if its verdict is transient.
+    kept: Option<Arc<Value>>,
+}
+
+impl Selection {
+    async fn take(&mut self, seen: Observation, judge: &Judge<'_>) {
+        match seen {
+            Observation::ListBegins => self.listed = Some(BTreeSet::new()),
+            Observation::Listed(object) | Observation::Applied(object) => {
+                let Some(index) = self.find(&object) else { return };
+                if let Some(listed) = &mut self.listed {
+                    listed.insert(index);
+                }
+                let resource = &mut self.resources[index];
+                if !resource.live.as_ref().is_some_and(|live| live.member.is_current(&object)) {
+                    judge.assess(resource, object).await;
                 }
             }
-            WatchEvent::Deleted(object) => {
-                if let Ok(target) = ObjectRef::of(&object) {
-                    live.remove(&target);
+            Observation::Deleted(object) => {
+                if let Some(index) = self.find(&object) {
+                    self.resources[index].set(None);
                 }
             }
-            WatchEvent::Failed { .. } => continue,
+            Observation::ListEnds => {
+                let Some(listed) = self.listed.take() else { return };
+                let gone = self.resources.iter_mut().enumerate().filter(|(index, _)| !listed.contains(index));
+                gone.for_each(|(_, resource)| resource.set(None));
+            }
+            Observation::Failed { reason, message } => {
+                self.listed = None;
+                let health = Health::new(Verdict::Unknown, format!("it cannot be watched: {reason}: {message}"));
+                for resource in &mut self.resources {
+                    let member = resource.verdict().member.unobserved(&health);
+                    resource.set(Some(Assessed::unchecked(member)));
+                }
+            }
         }
-        if !unsynced.is_empty() {
-            continue;
+    }
+
+    async fn recheck(&mut self, judge: &Judge<'_>) {
+        for resource in &mut self.resources {
+            if let Some(object) = resource.kept.take() {
+                judge.assess(resource, object).await;
+            }
         }
-        let members = expected.iter().map(|(target, rendered)| match live.get(target) {
-            Some(object) => Member::live(object, assess(object)),
-            None => Member::absent(rendered),
+    }
+
+    /// Children, such as the Jobs of a CronJob, may have the label of the application too; they are not found.
+    fn find(&self, object: &Value) -> Option<usize> {
+        let name = object["metadata"]["name"].as_str()?;
+        self.resources.binary_search_by(|resource| resource.name.as_str().cmp(name)).ok()
+    }
+}
+
+impl Resource {
+    fn verdict(&self) -> &Assessed {
+        self.live.as_ref().unwrap_or(&self.absent)
+    }
+
+    fn set(&mut self, live: Option<Assessed>) {
+        (self.live, self.kept) = (live, None);
+    }
+}
+
+struct Judge<'a> {
+    context: &'a Context,
+    components: &'a [Component<'a>],
+}
+
+impl Judge<'_> {
+    async fn select(&self, mut objects: Vec<ReleaseObject>) -> (Vec<WatchSpec>, Vec<Selection>) {
+        objects.sort_by(|one, other| one.target.name.cmp(&other.target.name));
+        let mut groups: BTreeMap<(Gvk, String), Vec<Resource>> = BTreeMap::new();
+        for ReleaseObject { target, object, .. } in objects {
+            let absent = self.context.services.health.absent(&object, self.components).await;
+            let resource = Resource { name: target.name, absent, live: None, kept: None };
+            groups.entry((target.gvk, target.namespace)).or_default().push(resource);
+        }
+        let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.name().to_owned());
+        let selections = groups.into_iter().map(|((gvk, namespace), mut resources)| {
+            let labels = Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() });
+            let spec = WatchSpec { labels, ..WatchSpec::all(gvk, Some(namespace).filter(|it| !it.is_empty())) };
+            resources.shrink_to_fit();
+            (spec, Selection { resources, listed: Some(BTreeSet::new()) })
         });
-        let health = aggregate(&members.collect::<Vec<_>>(), barbless_health::Compatibility::default());
-        let workloads = match health.status {
-            Verdict::Healthy | Verdict::Suspended => Workloads::Healthy,
-            Verdict::Progressing | Verdict::Missing => Workloads::Progressing(health.message),
-            Verdict::Degraded | Verdict::Unknown => Workloads::Degraded(health.message),
-        };
-        if last.as_ref() != Some(&workloads) {
-            last = Some(workloads.clone());
-            if context.events.send(Event::Health(workloads)).await.is_err() {
-                return;
-            }
-        }
+        selections.unzip()
+    }
+
+    async fn assess(&self, resource: &mut Resource, object: Arc<Value>) {
+        let assessed = self.context.services.health.assess(&object, self.components).await;
+        resource.kept = assessed.is_transient.then_some(object);
+        resource.live = Some(assessed);
+    }
+
+    /// None while a list is under way.
+    fn summary(&self, selections: &[Selection]) -> Option<ApplicationHealth> {
+        let verdicts = selections.iter().flat_map(|selection| &selection.resources).map(Resource::verdict);
+        let compatibility = self.context.services.health.compatibility();
+        let is_complete = selections.iter().all(|selection| selection.listed.is_none());
+        is_complete.then(|| summarize(verdicts, compatibility, HEALTH_RESOURCES, HEALTH_MESSAGE_BYTES))
     }
 }

@@ -46,6 +46,8 @@ pub struct Services {
     pub sandbox: Sandbox,
     /// The packages in use.
     pub library: Library,
+    /// The health checks.
+    pub health: crate::health::Assessor,
     /// The records of runs.
     pub runs: RunLog,
     /// What happens, for people.
@@ -168,6 +170,8 @@ pub(super) struct LoadedPackage {
     pub(super) components: BTreeMap<String, Arc<LinkedComponent>>,
     /// Components that judge settings.
     pub(super) checkers: Vec<Arc<LinkedComponent>>,
+    /// Components that judge health.
+    pub(super) assessors: Vec<Arc<LinkedComponent>>,
     /// jq programs of its bindings.
     pub(super) filters: Filters,
     /// Effective settings with which this version was deployed before it was loaded.

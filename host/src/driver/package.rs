@@ -97,6 +97,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
+    let mut assessors = Vec::new();
     for (path, component) in &components {
         let at = |failure: Failure| Failure { message: format!("{path}: {}", failure.message), ..failure };
         let digest = component.digest().to_owned();
@@ -114,6 +115,9 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
             exports_filter: component.has(World::Filter),
         });
         by_path.insert(path.clone(), Arc::clone(&linked));
+        if component.has(World::AssessHealth) {
+            assessors.push(Arc::clone(&linked));
+        }
         if checks_settings {
             checkers.push(linked);
         }
@@ -131,8 +135,17 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         .filter_map(|hook| Some((hook.name().to_owned(), Arc::clone(by_path.get(&hook.component)?))))
         .collect();
     let filters = Filters::read(&context.services.sandbox, &context.instance.jq, &hooks, &package.bindings).await?;
-    let loaded =
-        LoadedPackage { package, grant, hooks, components, checkers, filters, deployed_settings: None, _loan: loan };
+    let loaded = LoadedPackage {
+        package,
+        grant,
+        hooks,
+        components,
+        checkers,
+        assessors,
+        filters,
+        deployed_settings: None,
+        _loan: loan,
+    };
     for hook in &loaded.hooks {
         for binding in hook.declaration.kubernetes() {
             // Validated just now.

@@ -126,12 +126,16 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
         && rendered.released.as_ref().is_some_and(|last| last.deployed && last.digest == rendered.digest);
     if unchanged {
         // Another process may have applied it.
-        health::watch(context, &planned.plan);
+        health::watch(context, &planned.plan.digest, &planned.plan.objects);
     }
     let held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
     if (unchanged || held || maintenance)
         && let Some(last) = planned.last.as_mut()
     {
+        if !unchanged && last.status == ReleaseStatus::Deployed {
+            // What is in the cluster is the last release, not what was just rendered.
+            health::watch(context, &last.digest, &last.objects);
+        }
         keep_patches(context, last).await;
     }
     let mut data = context.instance.data();
@@ -504,7 +508,7 @@ async fn deploy(
     told.await;
     result?;
     context.instance.data().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
-    health::watch(context, plan);
+    health::watch(context, &plan.digest, &plan.objects);
     context.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(())
 }

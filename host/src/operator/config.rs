@@ -8,6 +8,7 @@ use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Backoff;
 
 use crate::cli;
+use crate::health::Assessor;
 use crate::report::{Exit, Report};
 
 /// What an operator is started with.
@@ -35,6 +36,8 @@ pub struct Config {
     pub data_dir: Option<PathBuf>,
     /// It applies the custom resource definitions.
     pub install_crds: bool,
+    /// The health checks.
+    pub health: Assessor,
     /// How long applications wait.
     pub intervals: Intervals,
     /// Bytes of all run records.
@@ -45,7 +48,7 @@ impl Config {
     /// The meaning of the arguments, for a client of this namespace.
     ///
     /// # Errors
-    /// If a folder of packages is not there.
+    /// If a folder of packages is not there, or a health check cannot be loaded.
     pub fn new(args: &cli::Operator, default_namespace: &str) -> Result<Self, Report> {
         if let Some(folder) = args.packages.iter().find(|folder| !folder.is_dir()) {
             return Err(Report::new("PackageNotFound", "there is no such folder")
@@ -67,6 +70,7 @@ impl Config {
             packages: args.packages.clone(),
             data_dir: args.data_dir.clone(),
             install_crds: args.install_crds,
+            health: Assessor::load(&args.health)?,
             intervals: Intervals {
                 lifecycle: Backoff { first: args.retry_first, cap: args.retry_max },
                 hooks: Backoff { first: args.retry_first, cap: args.hook_retry_max },

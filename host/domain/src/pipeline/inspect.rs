@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{App, Task};
-use crate::event::{Failure, Workloads};
+use crate::event::Failure;
 use crate::queue::{Entry, Time};
 use crate::status::{self, Condition, StatusCondition};
 
@@ -135,11 +135,9 @@ impl App {
             }
             _ => facts.hooks.clone(),
         };
-        let scaled = match &facts.workloads {
-            Workloads::Unknown => Condition::Unknown,
-            Workloads::None | Workloads::Healthy => Condition::True,
-            Workloads::Progressing(why) => Condition::no("Reconciling", why),
-            Workloads::Degraded(why) => Condition::no("Degraded", why),
+        let scaled = match &facts.health {
+            None => Condition::Unknown,
+            Some(health) => health.unhealthy().map_or(Condition::True, |it| Condition::no(it.reason, &it.message)),
         };
         let conditions = [
             ("ReadyOnFilesystem", facts.filesystem.clone()),

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::one_line;
 use crate::package::Problem;
-use crate::package::document::{Document, join, push};
+use crate::package::document::{Document, join, on_deep_stack, push};
 
 /// Vendor extension with the rules.
 pub(super) const RULES: &str = "x-deckhouse-validations";
@@ -242,17 +242,20 @@ impl Rule {
         estimate.expression(self.program.expression()).cost
     }
 
-    /// Why the rule does not hold, if it does not.
-    fn check(&self, this: &CelValue, old: Option<&CelValue>) -> Option<(&'static str, String)> {
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
+    fn execute(&self, this: &CelValue, old: Option<&CelValue>) -> std::thread::Result<kube_cel::cel::ResolveResult> {
+        catch_unwind(AssertUnwindSafe(|| {
             let mut context = Context::default().with_all();
             context.add_variable_from_value("self", this.clone());
             if let Some(old) = old {
                 context.add_variable_from_value("oldSelf", old.clone());
             }
             self.program.execute(&context)
-        }));
-        match outcome {
+        }))
+    }
+
+    /// Why the rule does not hold, if it does not.
+    fn check(&self, this: &CelValue, old: Option<&CelValue>) -> Option<(&'static str, String)> {
+        match self.execute(this, old) {
             Ok(Ok(CelValue::Bool(true))) => None,
             Ok(Ok(CelValue::Bool(false))) => Some(("RuleViolated", self.message.clone())),
             Ok(Ok(_)) => Some(("RuleFailed", format!("{} (the rule gives no boolean)", self.message))),
@@ -260,6 +263,44 @@ impl Rule {
             Ok(Err(error)) => Some(("RuleFailed", format!("{} (the rule fails: {})", self.message, failure(&error)))),
             Err(_) => Some(("RuleFailed", "the evaluator fails on a rule".to_owned())),
         }
+    }
+}
+
+/// An expression in CEL over `self` that gives a string, a map of strings, or null. It has the bounds of a rule.
+pub struct Expression(Rule);
+
+impl Expression {
+    /// Compiles it.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub fn compile(source: &str) -> Result<Self, String> {
+        let rule = on_deep_stack(|| Rule::compile(source, None))?;
+        if rule.transition { Err("'oldSelf' is not known here".to_owned()) } else { Ok(Self(rule)) }
+    }
+
+    /// Its value for this `self`.
+    ///
+    /// # Errors
+    /// If it is too costly, fails, or gives another type.
+    pub fn evaluate(&self, this: &Value) -> Result<Value, String> {
+        on_deep_stack(|| {
+            if self.0.cost(this, None) > COST_MAX {
+                return Err("the expression would take too many steps".to_owned());
+            }
+            let result = self.0.execute(&to_cel(this), None).map_err(|_| "the evaluator fails on the expression")?;
+            let result = result.map_err(|error| failure(&error))?;
+            strings(&result).ok_or_else(|| "the result is not a string, a map of strings, or null".to_owned())
+        })
+    }
+}
+
+fn strings(value: &CelValue) -> Option<Value> {
+    match value {
+        CelValue::Null => Some(Value::Null),
+        CelValue::String(text) => Some(text.as_str().into()),
+        CelValue::Map(map) => map.map.iter().map(|(key, value)| Some((key.to_string(), strings(value)?))).collect(),
+        _ => None,
     }
 }
 

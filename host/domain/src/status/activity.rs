@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Blocker, Condition, Status, StatusCondition};
 use crate::effect::Cause;
-use crate::event::Workloads;
 use crate::limits::BREAKER_FAILURES;
 use crate::pipeline::{App, Task};
 
@@ -48,14 +47,14 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     // What failed for an earlier wish says nothing of the one that is being tried.
     let new_wish = head.is_some() && facts.reconciled != facts.generation;
     let untried = new_wish && failure.is_none() && facts.failing_hooks.is_empty();
-    match (blockers.first(), &facts.workloads) {
+    match (blockers.first(), facts.unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),
         _ if !facts.installed || facts.suspended => reconciling("Pending"),
         _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling("SettingsChanged"),
         _ if new_wish || facts.manifests != Condition::True => reconciling("ApplyingManifests"),
-        (_, Workloads::Degraded(_)) => stalled("Degraded"),
-        (_, Workloads::Progressing(_)) => reconciling("Reconciling"),
+        (_, Some(unhealthy)) if unhealthy.is_temporary => reconciling(unhealthy.reason),
+        (_, Some(unhealthy)) => stalled(unhealthy.reason),
         _ if facts.awaits_health() => reconciling("Reconciling"),
         _ => Activity::Current,
     }

@@ -37,7 +37,7 @@ impl Scene {
 
     /// Installed, with workloads that are up.
     fn ready() -> Self {
-        Self::installing().rest().then(Event::Health(Workloads::Healthy))
+        Self::installing().rest().then(health("Healthy", ""))
     }
 
     fn then(mut self, event: Event) -> Self {
@@ -328,8 +328,8 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             ],
         ),
         (
-            "a package without workloads",
-            Scene::installing().rest().then(Event::Health(Workloads::None)),
+            "a workload that is paused",
+            Scene::installing().rest().then(health("Suspended", "paused")),
             &[
                 "Ready |  | ",
                 "generation 1 version 1.0.0 deletion -",
@@ -342,7 +342,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
         ),
         (
             "a rollout",
-            Scene::ready().then(Event::Health(Workloads::Progressing("1 of 2".into()))),
+            Scene::ready().then(health("Progressing", "1 of 2")),
             &[
                 "Degraded | 1 of 2 | a rollout is under way",
                 "generation 1 version 1.0.0 deletion -",
@@ -355,7 +355,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
         ),
         (
             "broken workloads",
-            Scene::ready().then(Event::Health(Workloads::Degraded("crash loop".into()))),
+            Scene::ready().then(health("Degraded", "crash loop")),
             &[
                 "Degraded | crash loop | ",
                 "generation 1 version 1.0.0 deletion -",
@@ -706,7 +706,7 @@ fn a_restart_leaves_the_status_alone_until_there_is_news() {
     };
     let caught_up = restarted(1).rest();
     assert_eq!(caught_up.shown, None);
-    assert_eq!(caught_up.then(Event::Health(Workloads::Healthy)).status(), Scene::ready().status());
+    assert_eq!(caught_up.then(health("Healthy", "")).status(), Scene::ready().status());
     let without_registry = restarted(1).fails("Unreachable").status();
     assert_eq!(
         without_registry[..3],
@@ -718,4 +718,8 @@ fn a_restart_leaves_the_status_alone_until_there_is_news() {
     );
     assert!(restarted(2).shown.is_some(), "a wish that nobody has answered is answered at once");
     assert!(restarted(1).later().shown.is_some(), "what takes long is shown");
+}
+
+fn health(status: &str, message: &str) -> Event {
+    Event::Health(Arc::new(ApplicationHealth { status: status.into(), message: message.into(), ..Default::default() }))
 }

@@ -1,0 +1,64 @@
+//! The health of an application as its status shows it, and what that means for its conditions.
+//!
+//! The verdicts come from the health crate, in Argo CD's words. No step of the pipeline waits for them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// `status.health`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ApplicationHealth {
+    /// Healthy, Suspended, Progressing, Missing, Degraded or Unknown: that of the worst resource.
+    pub status: String,
+    /// Which resources cause it.
+    pub message: String,
+    /// How many resources have each status.
+    pub counts: BTreeMap<String, u32>,
+    /// The resources that have a status, worst first; at most [`crate::limits::HEALTH_RESOURCES`].
+    pub resources: Vec<ResourceHealth>,
+}
+
+/// The health of one resource.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ResourceHealth {
+    /// `{group/}{Kind}:{namespace/}{name}`.
+    pub resource: String,
+    /// Its verdict.
+    pub status: String,
+    /// What the verdict rests on.
+    pub message: String,
+    /// The check that gave it; empty if none has run.
+    pub check: String,
+}
+
+/// Why `Scaled` does not hold.
+pub(crate) struct Unhealthy {
+    /// Of the condition: False or Unknown.
+    pub(crate) status: &'static str,
+    pub(crate) reason: &'static str,
+    pub(crate) message: String,
+    pub(crate) tip: Option<&'static str>,
+    /// It is expected to end without anybody's help.
+    pub(crate) is_temporary: bool,
+}
+
+impl ApplicationHealth {
+    pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
+        let (status, reason, is_temporary, tip) = match self.status.as_str() {
+            // What is suspended is as somebody wants it.
+            "Healthy" | "Suspended" => return None,
+            "Progressing" => ("False", "Reconciling", true, Some("a rollout is under way")),
+            "Missing" => {
+                ("False", "ResourceMissing", true, Some("deleted objects are restored, except in maintenance"))
+            }
+            "Degraded" => ("False", "Degraded", false, None),
+            _ => ("Unknown", "HealthUnknown", false, Some("status.health names the check of each resource")),
+        };
+        let first = self.resources.iter().find(|it| it.status == self.status).filter(|it| !it.message.is_empty());
+        let message = first.map_or_else(|| self.message.clone(), |it| format!("{}: {}", self.message, it.message));
+        Some(Unhealthy { status, reason, message, tip, is_temporary })
+    }
+}
