@@ -37,7 +37,8 @@ mod tests {
         for (source, expected) in [
             ("self.conditions.exists(c, c.type == 'Ready') ? 'Healthy' : 'Degraded'", "Healthy: "),
             ("{'status': 'Suspended', 'message': self.conditions[0].message}", "Suspended: up"),
-            ("null", "none"),
+            ("null // it's nothing", "none"),
+            ("[1].map(lists, lists.range(2000000000))", "Unknown: the expression would take too many"),
             ("'Fine'", "Unknown: the expression gives no health status"),
             ("true", "Unknown: the result is not"),
             ("self.status.phase", "Unknown: no such key 'status'"),
@@ -47,6 +48,10 @@ mod tests {
             let health = check.evaluate(&object, 0, Limits::default()).into_health();
             let found = health.map_or_else(|| "none".to_owned(), |it| format!("{}: {}", it.status, it.message));
             assert!(found.starts_with(expected), "{source}: {found}");
+        }
+        for hiding in ["// '\n", r"r'\' == 'a' || ", "''' ' ''' == 'a' || "] {
+            let why = Cel.compile(&format!("{hiding}!!true"), Libraries::Closed).err().unwrap_or_default();
+            assert!(why.contains("two signs"), "{hiding}: {why}");
         }
         for source in ["obj.status", "oldSelf.status", "self.", &"(".repeat(100)] {
             assert!(Cel.compile(source, Libraries::Closed).is_err(), "{source}");

@@ -324,33 +324,49 @@ fn bounded(expression: &str) -> Result<(), String> {
         return Err(format!("is longer than {RULE_CHARACTERS} characters"));
     }
     let (mut depth, mut chain) = (0_usize, 0_usize);
-    let mut quote = None;
-    let mut escaped = false;
     let mut before = ' ';
-    for character in expression.chars() {
+    let mut rest = expression;
+    while let Some(character) = rest.chars().next() {
+        if rest.starts_with("//") {
+            rest = rest.split_once('\n').unwrap_or_default().1;
+            continue;
+        }
         // The parser reads a pair of signs as none, and what follows twice: with each level of nesting its work doubles.
-        if quote.is_none() && matches!(character, '!' | '-') && before == character {
+        if matches!(character, '!' | '-') && before == character {
             return Err(format!("has two signs '{character}' in a row; leave out both"));
         }
+        rest = match character {
+            '"' | '\'' => after_string(rest, matches!(before, 'r' | 'R')).ok_or("has a string that does not end")?,
+            _ => &rest[character.len_utf8()..],
+        };
         if !character.is_whitespace() {
             before = character;
         }
-        match (quote, character) {
-            (Some(_), _) if escaped => escaped = false,
-            (Some(_), '\\') => escaped = true,
-            (Some(open), close) if open == close => quote = None,
-            (Some(_), _) => {}
-            (None, '"' | '\'') => quote = Some(character),
-            (None, '(' | '[' | '{') => depth += 1,
-            (None, ')' | ']' | '}') => depth = depth.saturating_sub(1),
-            (None, '.' | '+' | '-' | '*' | '/' | '%' | '!' | '&' | '|' | '?' | '<' | '>' | '=') => chain += 1,
-            (None, _) => {}
+        match character {
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' => depth = depth.saturating_sub(1),
+            '.' | '+' | '-' | '*' | '/' | '%' | '!' | '&' | '|' | '?' | '<' | '>' | '=' => chain += 1,
+            _ => {}
         }
         if depth > RULE_DEPTH || chain > RULE_CHAIN {
             return Err(format!("nests more than {RULE_DEPTH} levels or has more than {RULE_CHAIN} operators"));
         }
     }
     Ok(())
+}
+
+/// What follows the string that the text begins with. Code that was mistaken for a string would escape [`bounded`].
+fn after_string(text: &str, is_raw: bool) -> Option<&str> {
+    let quote = ["\"\"\"", "'''", "\"", "'"].into_iter().find(|quote| text.starts_with(quote))?;
+    let mut rest = text.strip_prefix(quote)?.chars();
+    while !rest.as_str().starts_with(quote) {
+        match rest.next()? {
+            '\\' if !is_raw => drop(rest.next()),
+            '\n' | '\r' if quote.len() == 1 => return None,
+            _ => {}
+        }
+    }
+    rest.as_str().strip_prefix(quote)
 }
 
 /// Children of a node that are evaluated in the scope of the node.
@@ -552,6 +568,8 @@ impl<'v> Estimate<'v> {
             }
             "_+_" | "_[_]" | "@not_strictly_false" => (sum, lengths, sum),
             "_-_" | "_*_" | "_/_" | "_%_" | "-_" => (4, 0, sum),
+            // `lists.range(n)` grows with the value of its argument. A loop variable called `lists` gets it past `Names`.
+            "range" => (u64::MAX, u64::MAX, u64::MAX),
             // Whatever else there is, at most pairs what it is given: `join`, `replace`, `format`.
             _ => (product, product, product.saturating_add(10_000)),
         };
