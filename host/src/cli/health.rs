@@ -58,7 +58,7 @@ pub struct Health {
     /// Ask this component too, which exports assess-health; may be given several times.
     #[arg(long, value_name = "FILE")]
     pub component: Vec<PathBuf>,
-    /// End with exit code 7 unless the result is Healthy.
+    /// End with exit code 7 if the result is worse than Healthy.
     #[arg(long)]
     pub check: bool,
     /// How the result is printed.

@@ -3,7 +3,7 @@
 //! A custom check takes microseconds, so it first runs in the fast lane with a short deadline. One that misses it runs
 //! again, with its whole deadline, in the slow lane, where it waits only for others of its sort.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use barbless_health::{
@@ -11,6 +11,7 @@ use barbless_health::{
 };
 use barbless_sandbox::{AssessedStatus, Prepared};
 use serde_json::Value;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
 
@@ -26,6 +27,12 @@ const FAST_CHECKS: usize = 2;
 const FAST_DEADLINE: Duration = Duration::from_millis(20);
 /// How long after its deadline a check that has not stopped loses its place in a lane.
 const OVERRUN: Duration = Duration::from_secs(5);
+
+/// Only its blocking threads are used. Those of the main runtime would keep the process from ending while a check overruns.
+static THREADS: LazyLock<Runtime> = LazyLock::new(|| {
+    let built = Builder::new_current_thread().thread_name("health-check").thread_stack_size(8 << 20).build();
+    built.expect("a runtime without I/O asks the system for nothing")
+});
 
 /// A component that exports `assess-health`, with its path.
 pub(crate) type Component<'a> = (&'a str, &'a Prepared);
@@ -134,7 +141,7 @@ impl Assessor {
         }
         let (limits, now) = (Limits { deadline, ..self.0.limits }, jiff::Timestamp::now().as_second());
         let (running, object) = (Arc::clone(check), Arc::clone(object));
-        let mut thread = tokio::task::spawn_blocking(move || running.program.evaluate(&object, now, limits));
+        let mut thread = THREADS.spawn_blocking(move || running.program.evaluate(&object, now, limits));
         let (inner, check) = (Arc::clone(&self.0), Arc::clone(check));
         // A task of its own, so that the place stays taken if the caller leaves.
         let supervised = tokio::spawn(async move {

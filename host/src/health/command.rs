@@ -31,7 +31,7 @@ pub(crate) async fn command(args: &cli::Health) -> Result<Exit, Report> {
         None => of_files(&args.file, &assessor, &components).await?,
     };
     print(args.output, &json!(health), &table(&health))?;
-    Ok(if args.check && health.status != "Healthy" { Exit::ChecksFailed } else { Exit::Ok })
+    Ok(if args.check && !matches!(health.status.as_str(), "Healthy" | "") { Exit::ChecksFailed } else { Exit::Ok })
 }
 
 async fn prepare(paths: &[PathBuf]) -> Result<Vec<(String, Prepared)>, Report> {

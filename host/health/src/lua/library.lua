@@ -22,6 +22,25 @@ local function bounded(search)
   end
 end
 
+-- gopher-lua formats with Go's fmt, in which %s and %v take any value. Absent fields are often formatted.
+local function format(template, ...)
+  local values = table.pack(...)
+  for index = 1, values.n do
+    if values[index] == nil or type(values[index]) == "boolean" then
+      values[index] = tostring(values[index])
+    end
+  end
+  return string.format(string.gsub(template, "%%.", { ["%v"] = "%s" }), unpack(values, 1, values.n))
+end
+
+-- gopher-lua reads a string without a point as an integer, so that a hash such as "123e45" is no number.
+local function number(value, base)
+  if type(value) == "string" and not base and string.find(value, "%a") and not string.find(value, "[.xX]") then
+    return nil
+  end
+  return tonumber(value, base)
+end
+
 -- Each comparison is a call of a Lua function, so that the deadline is checked.
 local function sort(list, less)
   table.sort(list, function(a, b)
@@ -48,10 +67,10 @@ local function time(date)
 end
 
 -- Always in UTC.
-local function date(format, moment)
-  format = string.gsub(format or "%c", "^!", "")
-  format = string.gsub(format, "%%.", { ["%F"] = "%Y-%m-%d", ["%c"] = "%d %b %y %H:%M UTC", ["%Z"] = "UTC" })
-  return os.date("!" .. format, moment or now())
+local function date(layout, moment)
+  layout = string.gsub(layout or "%c", "^!", "")
+  layout = string.gsub(layout, "%%.", { ["%F"] = "%Y-%m-%d", ["%c"] = "%d %b %y %H:%M UTC", ["%Z"] = "UTC" })
+  return os.date("!" .. layout, moment or now())
 end
 
 local modules = {
@@ -62,8 +81,9 @@ if open then
   modules.coroutine = pick(coroutine, "create resume running status wrap yield", {})
   modules.math = pick(math, [[abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max
     min modf pi pow rad sin sinh sqrt tan tanh]], { mod = math.fmod })
-  modules.string = pick(string, "byte char format len lower rep reverse sub upper", {
+  modules.string = pick(string, "byte char len lower rep reverse sub upper", {
     find = bounded(string.find),
+    format = format,
     gfind = bounded(string.gmatch),
     gmatch = bounded(string.gmatch),
     gsub = bounded(string.gsub),
@@ -72,13 +92,14 @@ if open then
 end
 
 local base = pick(_G, [[assert error getmetatable ipairs next pairs pcall rawequal rawget rawset select setmetatable
-  tonumber tostring type unpack xpcall]], {
+  tostring type unpack xpcall]], {
   _VERSION = "Lua 5.1",
   coroutine = modules.coroutine,
   math = modules.math,
   os = open and modules.os or nil,
   string = modules.string,
   table = modules.table,
+  tonumber = number,
   print = function() end,
   require = function(name) return modules[name] or error("module " .. tostring(name) .. " not found") end,
 })

@@ -122,6 +122,17 @@ fn the_time_is_that_of_the_caller_and_reading_it_is_noticed() {
 }
 
 #[test]
+fn formatting_and_numbers_are_those_of_gopher_lua() {
+    for (expression, expected) in [
+        ("('%s %v %%v %02d %s'):format(nil, true, 3, nil)", "nil true %v 03 nil"),
+        ("tonumber('123e45') or tonumber('nan') or tonumber(nil)", "nil"),
+        ("tonumber('1.5e2') + tonumber('0x10') + tonumber('e', 16) + tonumber(' 20 ')", "200"),
+    ] {
+        assert_eq!(value(expression, Open, &json!({})), expected, "{expression}");
+    }
+}
+
+#[test]
 fn goto_continue_skips_the_rest_of_the_loop_body() {
     for (body, expected) in [
         ("for i = 1, 3 do SKIP s = s .. i ::continue:: end", "13"),
