@@ -53,6 +53,9 @@ mod tests {
             let why = Cel.compile(&format!("{hiding}!!true"), Libraries::Closed).err().unwrap_or_default();
             assert!(why.contains("two signs"), "{hiding}: {why}");
         }
+        for (source, expected) in [(r"'\q !!true //'", "malformed string"), ("!#!true", "unexpected character")] {
+            assert!(Cel.compile(source, Libraries::Closed).is_err_and(|why| why.contains(expected)), "{source}");
+        }
         for source in ["obj.status", "oldSelf.status", "self.", &"(".repeat(100)] {
             assert!(Cel.compile(source, Libraries::Closed).is_err(), "{source}");
         }

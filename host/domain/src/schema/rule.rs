@@ -335,12 +335,21 @@ fn bounded(expression: &str) -> Result<(), String> {
         if matches!(character, '!' | '-') && before == character {
             return Err(format!("has two signs '{character}' in a row; leave out both"));
         }
+        let is_unequal = rest.starts_with("!=");
         rest = match character {
-            '"' | '\'' => after_string(rest, matches!(before, 'r' | 'R')).ok_or("has a string that does not end")?,
+            '"' | '\'' => after_string(rest, matches!(before, 'r' | 'R')).ok_or("has a malformed string")?,
+            // The parser skips what it cannot read and goes on, at a place that this scan would not know.
+            _ if ["&&", "||", "==", "!=", "<=", ">="].iter().any(|it| rest.starts_with(it)) => {
+                chain += 1;
+                &rest[2..]
+            }
+            _ if !character.is_ascii_alphanumeric() && !"_()[]{}.,:?+-*/%!<>` \t\r\n".contains(character) => {
+                return Err(format!("has the unexpected character {character:?}"));
+            }
             _ => &rest[character.len_utf8()..],
         };
         if !character.is_whitespace() {
-            before = character;
+            before = if character == '!' && is_unequal { '=' } else { character };
         }
         match character {
             '(' | '[' | '{' => depth += 1,
@@ -361,7 +370,16 @@ fn after_string(text: &str, is_raw: bool) -> Option<&str> {
     let mut rest = text.strip_prefix(quote)?.chars();
     while !rest.as_str().starts_with(quote) {
         match rest.next()? {
-            '\\' if !is_raw => drop(rest.next()),
+            '\\' if !is_raw => {
+                let (digits, radix) = match rest.next()? {
+                    '0'..='3' => (2, 8),
+                    'x' | 'X' => (2, 16),
+                    'u' => (4, 16),
+                    'U' => (8, 16),
+                    other => "abfnrtv\"'\\?`".contains(other).then_some((0, 16))?,
+                };
+                rest.by_ref().take(digits).all(|digit| digit.is_digit(radix)).then_some(())?;
+            }
             '\n' | '\r' if quote.len() == 1 => return None,
             _ => {}
         }
