@@ -263,6 +263,32 @@ spec:
                 description: How far a deletion has come; another process goes on there.
                 nullable: true
                 type: string
+              health:
+                description: "Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
+                properties:
+                  counts:
+                    additionalProperties:
+                      minimum: 0.0
+                      type: integer
+                    type: object
+                  message:
+                    type: string
+                  resources:
+                    items:
+                      properties:
+                        check:
+                          type: string
+                        message:
+                          type: string
+                        resource:
+                          type: string
+                        status:
+                          type: string
+                      type: object
+                    type: array
+                  status:
+                    type: string
+                type: object
               lastAppliedConfiguration:
                 description: The effective settings of what is applied.
                 type: object

@@ -15,6 +15,8 @@ pub struct ApplicationHealth {
     /// Which resources cause it.
     pub message: String,
     /// How many resources have each status.
+    // Server-side apply turns a map that has become empty into null, which the schema refuses.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub counts: BTreeMap<String, u32>,
     /// The resources that have a status, worst first; at most [`crate::limits::HEALTH_RESOURCES`].
     pub resources: Vec<ResourceHealth>,

@@ -242,7 +242,8 @@ impl Rule {
         estimate.expression(self.program.expression()).cost
     }
 
-    fn execute(&self, this: &CelValue, old: Option<&CelValue>) -> std::thread::Result<kube_cel::cel::ResolveResult> {
+    /// None if the evaluator panics.
+    fn execute(&self, this: &CelValue, old: Option<&CelValue>) -> Option<kube_cel::cel::ResolveResult> {
         catch_unwind(AssertUnwindSafe(|| {
             let mut context = Context::default().with_all();
             context.add_variable_from_value("self", this.clone());
@@ -251,17 +252,18 @@ impl Rule {
             }
             self.program.execute(&context)
         }))
+        .ok()
     }
 
     /// Why the rule does not hold, if it does not.
     fn check(&self, this: &CelValue, old: Option<&CelValue>) -> Option<(&'static str, String)> {
         match self.execute(this, old) {
-            Ok(Ok(CelValue::Bool(true))) => None,
-            Ok(Ok(CelValue::Bool(false))) => Some(("RuleViolated", self.message.clone())),
-            Ok(Ok(_)) => Some(("RuleFailed", format!("{} (the rule gives no boolean)", self.message))),
+            Some(Ok(CelValue::Bool(true))) => None,
+            Some(Ok(CelValue::Bool(false))) => Some(("RuleViolated", self.message.clone())),
+            Some(Ok(_)) => Some(("RuleFailed", format!("{} (the rule gives no boolean)", self.message))),
             // The evaluator's message may hold values, so only its kind is told.
-            Ok(Err(error)) => Some(("RuleFailed", format!("{} (the rule fails: {})", self.message, failure(&error)))),
-            Err(_) => Some(("RuleFailed", "the evaluator fails on a rule".to_owned())),
+            Some(Err(error)) => Some(("RuleFailed", format!("{} (the rule fails: {})", self.message, failure(&error)))),
+            None => Some(("RuleFailed", "the evaluator fails on a rule".to_owned())),
         }
     }
 }
@@ -288,7 +290,7 @@ impl Expression {
             if self.0.cost(this, None) > COST_MAX {
                 return Err("the expression would take too many steps".to_owned());
             }
-            let result = self.0.execute(&to_cel(this), None).map_err(|_| "the evaluator fails on the expression")?;
+            let result = self.0.execute(&to_cel(this), None).ok_or("the evaluator fails on the expression")?;
             let result = result.map_err(|error| failure(&error))?;
             strings(&result).ok_or_else(|| "the result is not a string, a map of strings, or null".to_owned())
         })
