@@ -30,7 +30,7 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
 const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     (
         "hooks::bindings::a_rate_limit_collects_what_happens_meanwhile",
-        "wants all that happened within two seconds; a watch that broke shows the rest later",
+        "wants all that happened within five seconds; a watch that broke shows the rest later",
     ),
     ("hooks::patches::a15_conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),

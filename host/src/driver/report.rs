@@ -145,7 +145,7 @@ mod tests {
         status
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn progress_is_gathered_and_everything_else_is_told_at_once() {
         let wait = Duration::from_millis(300);
         let (tell, mut statuses) = watch::channel(Some(status("applying", 1)));
@@ -162,7 +162,7 @@ mod tests {
         });
         let second = newest(&mut statuses, Some((&first, begun + wait))).await.unwrap();
         assert_eq!(second, status("applying", 20));
-        assert!(begun.elapsed() >= wait);
+        assert_eq!(begun.elapsed(), wait);
         let tell = teller.await.unwrap();
         // Other news does not wait, and takes the progress along.
         let begun = Instant::now();
@@ -174,6 +174,7 @@ mod tests {
             tell
         });
         assert_eq!(newest(&mut statuses, Some((&second, far))).await, Some(status("failed", 21)));
+        assert_eq!(begun.elapsed(), Duration::from_millis(20));
         // The last word is not lost with its speaker.
         let tell = teller.await.unwrap();
         tell.send_replace(Some(status("failed", 22)));

@@ -312,10 +312,14 @@ fn an_unchanged_snapshot_is_not_read_again() {
     let input = input(5_000, "x");
     let outline = || InputOutline::of(&input, values::digest(&input.values), values::digest(&input.settings));
     let first = outline();
-    let begun = Instant::now();
-    assert!(size_within(&input, MEMORY_INPUT_BYTES).is_none());
-    assert_eq!(outline(), first);
-    let spent = begun.elapsed();
+    // The fastest of many: a thread may lose the processor during some of them.
+    let once = |_| {
+        let begun = Instant::now();
+        assert!(size_within(&input, MEMORY_INPUT_BYTES).is_none());
+        assert_eq!(outline(), first);
+        begun.elapsed()
+    };
+    let spent = (0..50).map(once).min().unwrap();
     let SnapshotState::Ready(snapshot) = &input.snapshots["objects"] else { panic!("it is there") };
     let begun = Instant::now();
     let whole = serde_json::to_string(&**snapshot).unwrap();

@@ -95,6 +95,12 @@ async fn then(app: &Running, hook: &str, known: &mut usize) -> Vec<String> {
     }
 }
 
+/// The same after a change that the hook runs for, however late that arrives.
+async fn after_a_change(app: &Running, hook: &str, known: &mut usize) -> Vec<String> {
+    runs(app, hook, *known + 1).await;
+    then(app, hook, known).await
+}
+
 const OWN: &str =
     "kubernetes:\n- name: own\n  apiVersion: v1\n  kind: ConfigMap\n  labelSelector: {matchLabels: {row: some}}\n";
 const TICK: &str = "schedule:\n- {name: schedule, crontab: '0 0 29 2 *'}\n";
@@ -110,11 +116,11 @@ async fn n01_every_change_is_a_run_that_sees_the_newest_state() {
     let first = then(&app, "quiet", &mut known).await;
     assert_eq!(first, ["Synchronization of own: own 2", "schedule: own 2"]);
     put(&world, object("ConfigMap", "o3", &json!({}))).await;
-    assert_eq!(then(&app, "quiet", &mut known).await, ["Added o3: own 3", "schedule: own 3"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut known).await, ["Added o3: own 3", "schedule: own 3"]);
     put(&world, object("ConfigMap", "o3", &json!({"a": "1"}))).await;
-    assert_eq!(then(&app, "quiet", &mut known).await, ["Modified o3: own 3", "schedule: own 3"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut known).await, ["Modified o3: own 3", "schedule: own 3"]);
     remove(&world, "ConfigMap", "o3").await;
-    assert_eq!(then(&app, "quiet", &mut known).await, ["Deleted o3: own 2", "schedule: own 2"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut known).await, ["Deleted o3: own 2", "schedule: own 2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,7 +150,7 @@ async fn n02_a_kind_may_be_served_later() {
         let widget = json!({"apiVersion": "example.org/v1", "kind": "Widget", "metadata": {"name": name}});
         world.cluster.apply_object("somebody", world.namespace(), &widget).await.unwrap();
         let expected = if name == "a" { "Added a: widgets 1" } else { "Added b: widgets 2" };
-        assert_eq!(then(&app, "quiet", &mut known).await[0], expected);
+        assert_eq!(after_a_change(&app, "quiet", &mut known).await[0], expected);
     }
 }
 
@@ -182,7 +188,7 @@ async fn n03_n04_n05_the_bindings_of_a_hook_are_synchronised_in_one_run_that_see
     // Changes in several bindings of a group are one run.
     put(&world, object("ConfigMap", "o2", &json!({}))).await;
     put(&world, object("Secret", "s1", &json!({"a": "YQ=="}))).await;
-    let runs = then(&app, "second", &mut known).await;
+    let runs = after_a_change(&app, "second", &mut known).await;
     assert!((2..=3).contains(&runs.len()), "one run, or two if the second change came late: {runs:?}");
     assert_eq!(runs.last().map(String::as_str), Some("schedule: maps 2, secrets 1"));
     // Equal selections of both hooks are watched once: ConfigMaps, Secrets.
@@ -203,7 +209,7 @@ async fn n07_only_what_the_filter_gives_is_a_change() {
     let mut labelled = object("ConfigMap", "o1", &json!({"a": "2"}));
     labelled["metadata"]["labels"]["more"] = json!("yes");
     put(&world, labelled).await;
-    assert_eq!(then(&app, "quiet", &mut known).await, ["Modified o1: own 1", "schedule: own 1"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut known).await, ["Modified o1: own 1", "schedule: own 1"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -217,7 +223,7 @@ async fn n08_n09_bookkeeping_is_no_change_and_unwanted_events_only_change_the_sn
     then(&app, "quiet", &mut of_quiet).await;
     then(&app, "second", &mut of_second).await;
     put(&world, object("ConfigMap", "o1", &json!({"a": "1"}))).await;
-    assert_eq!(then(&app, "quiet", &mut of_quiet).await, ["Added o1: own 1", "schedule: own 1"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Added o1: own 1", "schedule: own 1"]);
     assert_eq!(then(&app, "second", &mut of_second).await, ["schedule: own 1"]);
     // Another manager applies the same: `managedFields` and `resourceVersion` change, and that is all.
     world
@@ -229,9 +235,9 @@ async fn n08_n09_bookkeeping_is_no_change_and_unwanted_events_only_change_the_sn
     let mut noted = object("ConfigMap", "o1", &json!({"a": "1"}));
     noted["metadata"]["annotations"] = json!({"example.org/note": "x"});
     put(&world, noted).await;
-    assert_eq!(then(&app, "quiet", &mut of_quiet).await, ["Modified o1: own 1", "schedule: own 1"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Modified o1: own 1", "schedule: own 1"]);
     remove(&world, "ConfigMap", "o1").await;
-    assert_eq!(then(&app, "quiet", &mut of_quiet).await, ["Deleted o1: own 0", "schedule: own 0"]);
+    assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Deleted o1: own 0", "schedule: own 0"]);
     assert_eq!(then(&app, "second", &mut of_second).await, ["schedule: own 0"]);
 }
 
@@ -243,7 +249,6 @@ async fn n12_a_synchronization_that_fails_three_times_sees_the_final_state() {
     for number in 0..5 {
         put(&world, object("ConfigMap", "o1", &json!({"number": number.to_string()}))).await;
         put(&world, object("ConfigMap", &format!("extra-{number}"), &json!({}))).await;
-        tokio::time::sleep(Duration::from_millis(300)).await;
     }
     app.ready().await;
     let records = runs(&app, "stubborn", 4).await;
@@ -272,7 +277,8 @@ async fn what_changed_is_given_with_the_trigger_also_when_it_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rate_limit_collects_what_happens_meanwhile() {
     let world = World::new().await;
-    let limit = "settings: {executionMinInterval: 2s, executionBurst: 1}\n";
+    let limit = "settings: {executionMinInterval: 5s, executionBurst: 1}\n";
+    let before = barbless::driver::now().0;
     let app = world.install("n", scripted(&[("quiet", &format!("{limit}{OWN}{TICK}"))]), nothing()).await;
     app.ready().await;
     // The synchronization has used up the allowance.
@@ -280,9 +286,8 @@ async fn a_rate_limit_collects_what_happens_meanwhile() {
         put(&world, object("ConfigMap", &format!("o{number:02}"), &json!({}))).await;
     }
     let records = runs(&app, "quiet", 2).await;
-    let at = |index: usize| records[index].started_unix_ms;
-    // The interval counts from the decision to run; the record has the moment at which the run began.
-    assert!(at(1) + 100 >= at(0) + 2_000, "{} and {}", at(0), at(1));
+    // The interval counts from the decision to run, which no record has; the exact rule is tested in the domain.
+    assert!(records[1].started_unix_ms >= before + 5_000, "{before} and {}", records[1].started_unix_ms);
     let Trigger::Events(changes) = &records[1].trigger else { panic!("{:?}", records[1].trigger) };
     assert_eq!(changes.len(), 20);
     assert_eq!(runs(&app, "quiet", 2).await.len(), 2);

@@ -1,7 +1,5 @@
 //! H1-H34: Helm hooks.
 
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::chart::{Chart, account, chart, config_map, config_map_with, definition, deployment, job, object, pod};
@@ -182,7 +180,7 @@ async fn h12_a_failed_installation_can_be_repeated() {
 #[tokio::test]
 async fn h13_a_hook_that_never_ends_fails_when_the_time_is_up() {
     let site = Site::new().await;
-    let hasty = site.with(|options| options.deadline = Duration::from_millis(400));
+    let hasty = site.hasty();
     let failed = hasty.install(&with_hooks([job("j1").hook("pre-install").run("hang")])).await.unwrap_err();
     assert!(failed.message.contains("j1"), "{failed:?}");
     assert_eq!(site.changes(), recorded("hook job hangs", "install"));
@@ -201,7 +199,7 @@ async fn h14_a_hook_pod_is_waited_for() {
     assert_eq!(site.changes(), recorded("H14 hook Pod fail", "install"));
 
     let site = Site::new().await;
-    let hasty = site.with(|options| options.deadline = Duration::from_millis(300));
+    let hasty = site.hasty();
     hasty.install(&with_hooks([pod("p").hook("pre-install").run("hang")])).await.unwrap_err();
     assert_eq!(site.changes(), seq("R1 pending-install; A Pod/p; R1 failed"));
 }
@@ -429,7 +427,7 @@ async fn h28_without_hooks_none_runs_and_none_goes() {
 #[tokio::test]
 async fn h29_hooks_after_wait_for_what_comes_before() {
     let site = Site::new().await;
-    let hasty = site.with(|options| options.deadline = Duration::from_millis(400));
+    let hasty = site.hasty();
     let chart = chart().put("a.yaml", [deployment("d").run("hang"), job("post").hook("post-install")]);
     let failed = hasty.install(&chart).await.unwrap_err();
     assert_eq!(failed.reason, "ApplyTimedOut");

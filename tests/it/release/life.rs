@@ -55,7 +55,7 @@ async fn o18_a_removal_may_keep_the_history() {
 #[tokio::test]
 async fn o19_a_failed_installation_can_be_taken_back() {
     let site = Site::new().await;
-    let hasty = site.with(|options| options.deadline = std::time::Duration::from_millis(400));
+    let hasty = site.hasty();
     let failed = hasty.install(&chart().put("d.yaml", [deployment("d").run("hang")])).await.unwrap_err();
     assert_eq!(failed.reason, "ApplyTimedOut");
     site.uninstall().await.unwrap();

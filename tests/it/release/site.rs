@@ -125,6 +125,15 @@ impl Site {
         site
     }
 
+    /// The same process with a deadline that passes. On a development cluster the clock is paused from here on, so the
+    /// deadline passes only when all that can be done is done.
+    pub(crate) fn hasty(&self) -> Self {
+        if !self.api.is_real() {
+            tokio::time::pause();
+        }
+        self.with(|options| options.deadline = Duration::from_secs(2))
+    }
+
     /// The same process, no longer cancelled.
     pub(crate) fn again(&self) -> Self {
         self.with(|options| options.cancel = CancellationToken::new())

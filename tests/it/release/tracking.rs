@@ -21,7 +21,7 @@ async fn tracking(app: &Running) -> Option<Value> {
 /// Waits until the report in the cluster is as wanted.
 async fn until(app: &Running, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
     let mut last = None;
-    for _ in 0..1_000 {
+    for _ in 0..3_000 {
         last = tracking(app).await;
         if let Some(tracking) = last.clone().filter(&holds) {
             return tracking;
@@ -41,7 +41,7 @@ fn about<'a>(tracking: &'a Value, kind: &str, name: &str) -> Vec<(&'a str, &'a s
 #[tokio::test(flavor = "multi_thread")]
 async fn an_apply_is_reported_while_it_is_under_way_and_after_it() {
     let world = World::new().await;
-    let slow = deployment("slow").note("devcluster.barbless.dev/after", "2500ms");
+    let slow = deployment("slow").note("devcluster.barbless.dev/run", "hang");
     let app = world.install("plain", with(&[slow]), nothing()).await;
     let under_way = until(&app, "the Deployment is waited for", |it| {
         about(it, "Deployment", "slow") == [("Create", "Completed"), ("TrackReadiness", "Progressing")]
@@ -58,6 +58,11 @@ async fn an_apply_is_reported_while_it_is_under_way_and_after_it() {
         (&json!("apps"), &json!("v1"), &json!(world.namespace()))
     );
 
+    let kind = kube::api::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("apps", "v1", "Deployment"));
+    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(world.api.client(), world.namespace(), &kind);
+    let go_on =
+        json!({"spec": {"template": {"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}}}});
+    api.patch("slow", &kube::api::PatchParams::default(), &kube::api::Patch::Merge(go_on)).await.unwrap();
     app.ready().await;
     let after = until(&app, "the last report stays", |it| it["remaining"] == 0).await;
     assert_eq!(about(&after, "Deployment", "slow"), [("Create", "Completed"), ("TrackReadiness", "Completed")]);

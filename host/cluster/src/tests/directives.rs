@@ -99,7 +99,7 @@ async fn an_object_of_anyone_is_applied_over_what_is_there_and_never_deleted() {
     assert!(cluster.read(&map_ref("own")).await.is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dependants_go_or_stay_as_the_author_says() {
     for (propagation, stay) in [("Orphan", true), ("Background", false), ("Foreground", false)] {
         let (_devcluster, cluster) = start_fast().await;
@@ -145,7 +145,7 @@ async fn objects_wait_until_the_definitions_of_crds_are_served() {
     let slow = definition(json!({"devcluster.barbless.dev/after": "400ms"}));
     let widget = json!({"apiVersion": "example.org/v1", "kind": "Widget", "metadata": {"name": "w"}, "size": 3});
     let plan = plan_with(&cluster, ReleaseAction::Install, vec![widget], vec![slow], &[]).await;
-    let begun = std::time::Instant::now();
+    let begun = tokio::time::Instant::now();
     let applied = cluster.apply_release(&plan, &options).await.expect("applied");
     assert!(begun.elapsed() >= Duration::from_millis(400), "{:?}", begun.elapsed());
     assert_eq!(applied.objects.len(), 1, "a definition of crds/ is no object of the release");
@@ -158,7 +158,7 @@ async fn objects_wait_until_the_definitions_of_crds_are_served() {
     assert!(cluster.read(&defined).await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_definition_that_is_never_served_is_named_when_the_time_is_up() {
     let (_devcluster, cluster) = start(true).await;
     let (options, _events) = options(Duration::from_millis(600));
@@ -204,14 +204,14 @@ async fn an_object_of_others_is_waited_for_if_it_may_be_seen() {
     assert!(cluster.read(&theirs).await.is_some() && cluster.read(&map_ref("waits")).await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_happening_for_too_long_is_a_failure() {
     // Without controllers nothing happens at all.
     let (_devcluster, cluster) = start(false).await;
     let (options, _events) = options(SOON);
     let web = noted(deployment("web"), json!({"werf.io/no-activity-timeout": "300ms"}));
     let plan = plan_for(&cluster, vec![web], &[]).await;
-    let begun = std::time::Instant::now();
+    let begun = tokio::time::Instant::now();
     let error = cluster.apply_release(&plan, &options).await.expect_err("it fails");
     assert_eq!(error.reason(), "ObjectFailed");
     let why = "nothing has changed for 300ms: 0 of 1 replicas are ready";

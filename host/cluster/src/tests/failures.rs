@@ -89,7 +89,7 @@ async fn an_upgrade_mends_what_fails() {
     cluster.apply_release(&plan, &options(SOON).0).await.expect("it is mended");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn how_far_an_operation_is_is_told_until_its_end() {
     let (_devcluster, cluster) = start(false).await;
     let plan = plan_for(&cluster, vec![deployment("web", json!({}))], &[]).await;

@@ -168,7 +168,7 @@ async fn a_writer_that_always_wins_ends_the_retries() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn refusals_and_silence_have_reasons() {
     let cluster = played(|method, uri, _| match (method, uri) {
         (_, "/api/v1") => discovery(),
@@ -200,7 +200,7 @@ async fn refusals_and_silence_have_reasons() {
     assert!(message.contains("connection refused"), "{message}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_api_server_that_never_answers_ends_with_the_deadline() {
     let service = tower::service_fn(|_: Request<Body>| {
         std::future::pending::<Result<Response<axum::body::Body>, std::convert::Infallible>>()
@@ -215,7 +215,7 @@ async fn an_api_server_that_never_answers_ends_with_the_deadline() {
     assert!(error.to_string().starts_with("the API server did not answer in time"), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_watch_that_is_refused_is_named_by_the_time_out() {
     // A Deployment that can be applied and not be watched.
     let cluster = played(|method, uri, _| {

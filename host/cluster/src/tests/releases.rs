@@ -118,7 +118,7 @@ async fn a_conflict_names_object_field_and_manager() {
     assert_eq!(error.to_string(), r#"ConfigMap demo/c: field .data.k belongs to manager "somebody""#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_time_out_names_what_it_waited_for_and_its_pods() {
     // Without controllers nothing becomes ready.
     let (_devcluster, cluster) = start(false).await;
@@ -153,7 +153,7 @@ async fn a_time_out_names_what_it_waited_for_and_its_pods() {
     assert_eq!(failing.count(), 1, "{told:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cancelled_apply_ends_at_once() {
     let (_devcluster, cluster) = start(false).await;
     let (options, _events) = options(SOON);
@@ -163,7 +163,7 @@ async fn a_cancelled_apply_ends_at_once() {
         tokio::time::sleep(Duration::from_millis(100)).await;
         cancel.cancel();
     });
-    let begun = std::time::Instant::now();
+    let begun = tokio::time::Instant::now();
     let error = cluster.apply_release(&plan, &options).await.expect_err("cancelled");
     assert!(matches!(error, ReleaseError::Cancelled), "{error:?}");
     assert!(begun.elapsed() < Duration::from_secs(5));
@@ -199,7 +199,7 @@ async fn custom_resources_come_with_their_definition_and_go_before_it() {
     assert_eq!(gone, ["w", "widgets.example.org"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_removal_that_a_finalizer_holds_names_it() {
     let (_devcluster, cluster) = start(false).await;
     let (options, _events) = options(Duration::from_millis(500));

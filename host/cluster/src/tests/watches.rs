@@ -224,7 +224,7 @@ fn hang(devcluster: &barbless_devcluster::DevCluster, passed: u64) {
     devcluster.inject(Fault { scope: Scope::All, passed, times: None, effect: Effect::Hang, performed: false });
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
     // Discovery is answered; then the list is not, or the list is and the watch is not.
     for answered in [0, 1] {
@@ -262,7 +262,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_watch_with_nothing_to_tell_is_no_failure() {
     let (_devcluster, known) = start(false).await;
     let patience = Patience { list: Duration::from_secs(10), watch: Duration::from_millis(50) };

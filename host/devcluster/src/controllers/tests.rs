@@ -1,12 +1,14 @@
-//! What becomes of workloads, owners and namespaces, seen through a client.
+//! What becomes of workloads, owners and namespaces, seen through a client. The clock is paused, so a state that lasts
+//! some milliseconds is seen however busy the machine is.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams},
 };
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::{
     Config, DevCluster,
@@ -37,7 +39,7 @@ async fn eventually(api: &Api<DynamicObject>, name: &str, what: &str, wanted: im
         if wanted(&object) {
             return object;
         }
-        assert!(start.elapsed() < Duration::from_secs(10), "{what}: {object:#}");
+        assert!(start.elapsed() < Duration::from_secs(60), "{what}: {object:#}");
         tokio::time::sleep(Duration::from_millis(3)).await;
     }
 }
@@ -56,7 +58,7 @@ fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
     object["status"]["conditions"].as_array().into_iter().flatten().find(|c| c["type"] == kind).unwrap_or(&Value::Null)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deployment_becomes_available_and_rolls_to_a_new_template() {
     let (_cluster, client) = cluster().await;
     create(&client, deployment("web", &json!({}))).await;
@@ -84,7 +86,7 @@ async fn a_deployment_becomes_available_and_rolls_to_a_new_template() {
     assert!(api(&client, "v1", "Pod").list(&ListParams::default()).await.unwrap().items.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failing_deployment_crashes_until_its_annotation_goes() {
     let (_cluster, client) = cluster().await;
     let mut object = deployment("bad", &json!({}));
@@ -115,7 +117,7 @@ async fn a_failing_deployment_crashes_until_its_annotation_goes() {
     eventually(&deployments, "bad", "recovers", |d| d["status"]["readyReplicas"] == 3).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_hanging_pod_stays_pending_and_a_delayed_one_comes_late() {
     let (_cluster, client) = cluster().await;
     let pod = |name: &str, annotations: Value| {
@@ -140,7 +142,7 @@ async fn a_hanging_pod_stays_pending_and_a_delayed_one_comes_late() {
     assert_eq!(hang.data["status"]["containerStatuses"][0]["state"]["waiting"]["reason"], "ContainerCreating");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stateful_set_makes_pods_in_order_with_bound_claims() {
     let (_cluster, client) = cluster().await;
     let labels = json!({"app": "db"});
@@ -166,7 +168,7 @@ async fn a_stateful_set_makes_pods_in_order_with_bound_claims() {
     eventually(&api(&client, "v1", "Pod"), "db-0", "rolled", rolled).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_job_completes_and_a_failing_one_exceeds_its_limit() {
     let (_cluster, client) = cluster().await;
     let job = |name: &str, annotations: Value| {
@@ -189,7 +191,7 @@ async fn a_job_completes_and_a_failing_one_exceeds_its_limit() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_service_gets_an_address_and_the_endpoints_of_ready_pods() {
     let (_cluster, client) = cluster().await;
     create(
@@ -230,7 +232,7 @@ fn owned(name: &str, owner: &DynamicObject, block: bool) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "ownerReferences": [reference]}})
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dependents_go_with_their_owner_in_each_way_of_deletion() {
     let cluster = DevCluster::start(Config { controllers: false, ..Config::default() }).await.unwrap();
     let client = client_of(&cluster);
@@ -269,7 +271,7 @@ async fn dependents_go_with_their_owner_in_each_way_of_deletion() {
     eventually(&maps, "absent-owner-child", "collected", Value::is_null).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_namespace_goes_with_its_content() {
     let (_cluster, client) = cluster().await;
     let namespaces = api(&client, "v1", "Namespace");
@@ -296,7 +298,7 @@ async fn a_namespace_goes_with_its_content() {
     eventually(&namespaces, "gone", "gone", Value::is_null).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_orphaned_replica_set_is_adopted_by_the_next_deployment() {
     let (_cluster, client) = cluster().await;
     create(&client, deployment("web", &json!({}))).await;
@@ -314,7 +316,7 @@ async fn an_orphaned_replica_set_is_adopted_by_the_next_deployment() {
     assert_eq!(api(&client, "v1", "Pod").list(&ListParams::default()).await.unwrap().items.len(), 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn daemon_sets_ingresses_budgets_and_scalers_report() {
     let (_cluster, client) = cluster().await;
     let labels = json!({"app": "ds"});
@@ -360,7 +362,7 @@ async fn daemon_sets_ingresses_budgets_and_scalers_report() {
     eventually(&scaler, "h", "scaler", |h| condition(h, "AbleToScale")["status"] == "True").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn jobs_can_be_suspended_time_out_and_expire() {
     let (_cluster, client) = cluster().await;
     let job = |name: &str, spec: Value| {
@@ -384,7 +386,7 @@ async fn jobs_can_be_suspended_time_out_and_expire() {
     eventually(&jobs, "short", "expired", Value::is_null).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deployment_that_does_not_progress_says_so_and_recreate_stops_first() {
     let (_cluster, client) = cluster().await;
     let deployments = api(&client, "apps/v1", "Deployment");

@@ -114,7 +114,7 @@ fn says(key: &'static str, value: &'static str) -> impl Fn(Option<&ConfigMap>) -
     move |map| map.and_then(|map| map.data.as_ref()).and_then(|data| data.get(key)).is_some_and(|it| it == value)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_controller_of_kube_keeps_what_it_owns_and_cleans_up() {
     let (cluster, client) = cluster().await;
     let definitions = Api::<CustomResourceDefinition>::all(client.clone());

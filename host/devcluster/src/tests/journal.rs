@@ -95,7 +95,7 @@ async fn a_relay_tells_what_the_cluster_behind_it_tells() {
     assert_eq!(relay.request_count(), cluster.request_count());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_faults_of_a_relay_are_its_own() {
     let (cluster, _client) = cluster().await;
     let (relay, other) = (relay(&cluster), relay(&cluster));
@@ -119,7 +119,7 @@ async fn the_faults_of_a_relay_are_its_own() {
     assert_eq!(lines, wanted);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_killed_client_gets_no_answer_and_the_next_one_does() {
     for performed in [false, true] {
         let (cluster, client) = cluster().await;
@@ -146,7 +146,7 @@ async fn a_killed_client_gets_no_answer_and_the_next_one_does() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_killed_at_its_gate_stays_dead_while_others_work() {
     let (cluster, client) = cluster().await;
     let (first, second) = (cluster.gate("first"), cluster.gate("second"));

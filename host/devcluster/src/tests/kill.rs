@@ -138,8 +138,8 @@ fn one_life(folder: &Path, seed: u64, round: u64, known: &mut BTreeMap<String, K
             }
             _ => continue,
         }
-        // The clock begins with the first write, however long the process took to start.
-        if doom.is_none() {
+        // The clock begins when there are enough writes for a test, however slow the process or the disk is.
+        if doom.is_none() && acknowledged >= 13 {
             let pid = child.id().to_string();
             let life = Duration::from_millis(Dice(seed ^ round.rotate_left(32)).roll(250));
             doom = Some(std::thread::spawn(move || {

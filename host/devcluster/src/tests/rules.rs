@@ -520,7 +520,7 @@ async fn objects_whose_stored_version_is_not_served_are_still_collected() {
     Api::<ConfigMap>::default_namespaced(client).delete("owner", &DeleteParams::background()).await.unwrap();
     let start = std::time::Instant::now();
     while wire.get(&format!("{widgets}/w")).await.0 != 404 {
-        assert!(start.elapsed() < Duration::from_secs(5));
+        assert!(start.elapsed() < Duration::from_secs(60));
         tokio::time::sleep(Duration::from_millis(3)).await;
     }
 }

@@ -76,7 +76,7 @@ fn one_application_alone_never_has_all_permits() {
         let endless = sandbox.load(Guest::run("(loop $l br $l)").component()).await.unwrap();
         let quick = sandbox.load(Guest::run("").component()).await.unwrap();
         // Long runs: were there no permit left, at least one of them would be over.
-        let hog = prepared(&sandbox, &endless, "hog").with_limits(&limits());
+        let hog = prepared(&sandbox, &endless, "hog").with_limits(&GuestLimits { cpu_ms: 5_000, ..limits() });
         let other = prepared(&sandbox, &quick, "other");
         let over = over_before(&[hog], async { assert!(other.run(&Arc::new(input())).await.end.is_ok()) }).await;
         assert_eq!(over, 0);

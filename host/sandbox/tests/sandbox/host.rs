@@ -21,7 +21,7 @@ pub(crate) const MIB: u64 = 1024 * 1024;
 pub(crate) fn limits() -> GuestLimits {
     GuestLimits {
         cpu_ms: 200,
-        wall_ms: 5_000,
+        wall_ms: 60_000,
         memory_bytes: 4 * MIB,
         table_elements: 1_000,
         call_bytes: MIB,

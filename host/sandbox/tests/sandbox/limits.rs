@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Clock, RunEnd, RunInput, Snapshot, SnapshotItem, SnapshotState};
@@ -59,34 +59,28 @@ fn a_loop_in_the_start_function_is_ended_too() {
 fn wall_clock_time_ends_a_guest_that_has_processor_time_left() {
     let prepared = prepare(&Guest::run(&endless("")));
     let prepared = prepared.with_limits(&GuestLimits { cpu_ms: 60_000, wall_ms: 100, ..limits() });
-    let started = Instant::now();
     let outcome = wait(prepared.run(&Arc::new(input())));
     assert_eq!(outcome.end, RunEnd::TimedOut { clock: Clock::Wall, limit_ms: 100 });
-    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
+    assert!(outcome.usage.cpu_us < 2_000_000, "{:?}", outcome.usage);
 }
 
 #[test]
 fn other_tasks_get_their_turn_while_a_guest_loops() {
     let prepared = prepare(&Guest::run(&endless("")));
+    let prepared = prepared.with_limits(&GuestLimits { cpu_ms: 2_000, ..limits() });
     wait(async {
-        let started = Instant::now();
-        let looping = prepared.run(&Arc::new(input())).await.end;
-        assert!(!looping.is_ok());
-        // Both on one thread: the timer fires long before the guest is ended.
+        // Both on one thread: ten timers fire, one after the other, before the guest has used up its processor time.
         let input = Arc::new(input());
-        let sleeper = async {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-            started.elapsed()
+        let turns = async {
+            for _ in 0..10 {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
         };
-        let (end, _) = tokio::join!(prepared.run(&input), sleeper);
-        assert!(!end.end.is_ok());
-        let begun = Instant::now();
         tokio::select! {
             biased;
-            _ = prepared.run(&input) => panic!("the guest ends after 200 ms"),
-            () = tokio::time::sleep(Duration::from_millis(1)) => {}
+            _ = prepared.run(&input) => panic!("the guest kept the thread until it was ended"),
+            () = turns => {}
         }
-        assert!(begun.elapsed() < Duration::from_millis(150), "{:?}", begun.elapsed());
     });
 }
 

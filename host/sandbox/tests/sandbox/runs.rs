@@ -374,19 +374,24 @@ fn two_runs_share_nothing_also_after_a_trap() {
 #[test]
 fn a_caller_that_goes_away_ends_the_guest_and_frees_its_place() {
     let looping = prepare(&Guest::run("(loop $l br $l)"));
+    // A guest that went on would keep its place for an hour.
+    let looping = looping.with_limits(&barbless_domain::limits::GuestLimits {
+        cpu_ms: 3_600_000,
+        wall_ms: 3_600_000,
+        ..crate::host::limits()
+    });
     let quick = prepare(&Guest::run(""));
     wait(async {
         let input = Arc::new(input());
         for _ in 0..10 {
             tokio::select! {
                 biased;
-                _ = looping.run(&input) => panic!("it ends after 200 ms only"),
+                _ = looping.run(&input) => panic!("it does not end"),
                 () = tokio::time::sleep(Duration::from_millis(5)) => {}
             }
         }
-        let started = Instant::now();
-        assert!(quick.run(&input).await.end.is_ok());
-        assert!(started.elapsed() < Duration::from_secs(1));
+        let outcome = tokio::time::timeout(Duration::from_secs(60), quick.run(&input)).await;
+        assert!(outcome.expect("a place is free").end.is_ok());
     });
 }
 
@@ -422,12 +427,12 @@ fn waiting_for_a_place_is_not_charged() {
         let started = Instant::now();
         let outcomes = join((0..6).map(|_| prepared.run(&input)).collect()).await;
         let all = started.elapsed();
-        for outcome in outcomes {
+        for outcome in &outcomes {
             assert_eq!(outcome.end.reason(), "HookCpuTimeExceeded");
-            // Two run at a time, so that each takes about a third; one that waited would be charged for all.
-            let wall = Duration::from_micros(outcome.usage.wall_us);
-            assert!(wall < all.mul_f64(0.75), "{wall:?} of {all:?}");
         }
+        // At most two run at a time. With their waiting they would be charged for more than three times the whole.
+        let charged = Duration::from_micros(outcomes.iter().map(|outcome| outcome.usage.wall_us).sum());
+        assert!(charged < all.mul_f64(2.5), "{charged:?} in {all:?}");
     });
 }
 

@@ -33,9 +33,9 @@ async fn events_of(client: &Client, name: &str) -> Vec<(String, String)> {
     events.iter().map(|event| (part(event, "reason"), part(event, "message"))).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cron_job_makes_jobs_and_keeps_the_last_few() {
-    // A minute is 0.9 s: long enough for a Job to end in it, also on a machine that is busy.
+    // A minute is 0.9 s: long enough for a Job to end in it.
     let (_cluster, client) = fast(Duration::from_millis(15)).await;
     let zoned = json!({"successfulJobsHistoryLimit": 1, "timeZone": "Europe/Berlin"});
     create(&client, cron_job("good", zoned, &json!({}))).await;
@@ -72,7 +72,7 @@ async fn a_cron_job_makes_jobs_and_keeps_the_last_few() {
     assert!(jobs_of(&client, "off").await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn jobs_of_a_cron_job_wait_for_each_other_or_take_their_place() {
     let (_cluster, client) = fast(Duration::from_millis(2)).await;
     let hang = json!({"devcluster.barbless.dev/run": "hang"});
@@ -100,7 +100,7 @@ async fn jobs_of_a_cron_job_wait_for_each_other_or_take_their_place() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stateful_set_keeps_what_is_below_its_partition() {
     let (_cluster, client) = cluster().await;
     let labels = json!({"app": "db"});
@@ -147,7 +147,7 @@ async fn a_stateful_set_keeps_what_is_below_its_partition() {
     assert_eq!(names.iter().map(ResourceExt::name_any).collect::<Vec<_>>(), ["db-5", "db-6", "db-7"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn evictions_keep_to_the_budget() {
     let (_cluster, client) = cluster().await;
     create(&client, deployment("web", &json!({}))).await;
@@ -189,7 +189,7 @@ async fn evictions_keep_to_the_budget() {
     evict(&names[1]).await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_scaler_keeps_to_its_bounds_and_sees_its_target_come() {
     let (_cluster, client) = cluster().await;
     create(
@@ -217,7 +217,7 @@ async fn a_scaler_keeps_to_its_bounds_and_sees_its_target_come() {
     assert_eq!(deployments.get("web").await.unwrap().data["spec"]["replicas"], 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn controllers_tell_what_they_do() {
     let (_cluster, client) = cluster().await;
     create(&client, deployment("web", &json!({}))).await;
@@ -244,7 +244,7 @@ async fn controllers_tell_what_they_do() {
     assert_eq!(set.annotations()["deployment.kubernetes.io/max-replicas"], "4");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn claims_are_protected_while_they_are_used_and_wait_for_their_first_pod() {
     let (_cluster, client) = cluster().await;
     create(
@@ -285,7 +285,7 @@ async fn claims_are_protected_while_they_are_used_and_wait_for_their_first_pod()
     eventually(&volumes, &volume, "gone, too", Value::is_null).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_claim_takes_the_smallest_volume_that_is_there_and_leaves_it() {
     let (_cluster, client) = cluster().await;
     let volume = |name: &str, size: &str, class: &str| {
@@ -322,11 +322,12 @@ async fn a_claim_takes_the_smallest_volume_that_is_there_and_leaves_it() {
     eventually(&volumes, "right", "released", |v| v["status"]["phase"] == "Released").await;
 }
 
+/// `minReadySeconds` counts from a time in the Pod, so this one needs the real clock.
 #[tokio::test]
 async fn what_has_to_be_ready_for_a_while_is_available_later() {
     let (_cluster, client) = cluster().await;
     let mut web = deployment("web", &json!({}));
-    web["spec"]["minReadySeconds"] = json!(2);
+    web["spec"]["minReadySeconds"] = json!(4);
     create(&client, web).await;
     let deployments = api(&client, "apps/v1", "Deployment");
     let waiting = eventually(&deployments, "web", "ready", |d| d["status"]["readyReplicas"] == 3).await;

@@ -42,7 +42,7 @@ fn kinds(object: &Value) -> Vec<&str> {
     object["status"]["conditions"].as_array().into_iter().flatten().filter_map(|c| c["type"].as_str()).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_pod_that_is_to_end_succeeds_fails_or_runs_for_ever() {
     let (_cluster, client) = cluster().await;
     create(&client, pod("good", "Never", &json!({}))).await;
@@ -62,7 +62,7 @@ async fn a_pod_that_is_to_end_succeeds_fails_or_runs_for_ever() {
     assert_eq!(pods.get("stuck").await.unwrap().data["status"]["phase"], "Running");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_crashing_container_restarts_more_and_more_often_until_it_has_failed_enough() {
     let (_cluster, client) = fast(Duration::from_millis(6)).await;
     let annotations = knobs(&[("run", "crash"), ("exit-code", "137"), ("failures", "4")]);
@@ -84,7 +84,7 @@ async fn a_crashing_container_restarts_more_and_more_often_until_it_has_failed_e
     assert_eq!(container(&ready)["lastState"]["terminated"]["exitCode"], 137);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_image_that_is_not_there_is_tried_again_and_again() {
     // Long enough that every state is seen by one who asks again and again.
     let (ready_delay, second) = (Duration::from_millis(60), Duration::from_millis(6));
@@ -101,7 +101,7 @@ async fn an_image_that_is_not_there_is_tried_again_and_again() {
     eventually(&pods, "p", "fetched", |p| condition(p, "Ready")["status"] == "True").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_init_container_that_fails_holds_back_the_others() {
     let (_cluster, client) = fast(Duration::from_millis(1)).await;
     let with_init = |name: &str, policy: &str| {
@@ -124,7 +124,7 @@ async fn an_init_container_that_fails_holds_back_the_others() {
     assert_eq!(init(&ends, 1)["terminated"]["exitCode"], 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_of_two_containers_fails_and_an_unschedulable_pod_has_no_node() {
     let (_cluster, client) = fast(Duration::from_millis(1)).await;
     let mut two = pod("two", "Always", &knobs(&[("run", "crash"), ("container", "d")]));
@@ -142,7 +142,7 @@ async fn one_of_two_containers_fails_and_an_unschedulable_pod_has_no_node() {
     assert_eq!(nowhere["status"]["phase"], "Pending");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_output_of_a_pod_is_what_it_says() {
     let (_cluster, client) = cluster().await;
     create(&client, pod("p", "Never", &knobs(&[("log", "one\ntwo\n")]))).await;
@@ -150,7 +150,7 @@ async fn the_output_of_a_pod_is_what_it_says() {
     assert_eq!(pods.logs("p", &kube::api::LogParams::default()).await.unwrap(), "one\ntwo\n");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_job_announces_its_end_and_keeps_its_pods_by_label() {
     let (cluster, client) = cluster().await;
     let jobs = api(&client, "batch/v1", "Job");
@@ -183,7 +183,7 @@ async fn a_job_announces_its_end_and_keeps_its_pods_by_label() {
     drop(cluster);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_job_fails_late_by_restarts_or_recovers() {
     let (_cluster, client) = fast(Duration::from_millis(20)).await;
     let jobs = api(&client, "batch/v1", "Job");
@@ -202,7 +202,7 @@ async fn a_job_fails_late_by_restarts_or_recovers() {
     assert_eq!((&recovers["status"]["failed"], &recovers["status"]["succeeded"]), (&json!(2), &json!(1)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_finished_job_is_deleted_after_its_time_and_its_pods_go_with_it() {
     let (_cluster, client) = fast(Duration::from_millis(100)).await;
     let jobs = api(&client, "batch/v1", "Job");
@@ -225,7 +225,7 @@ async fn a_finished_job_is_deleted_after_its_time_and_its_pods_go_with_it() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_indexed_job_gives_each_pod_its_number() {
     let (_cluster, client) = cluster().await;
     let spec = json!({"completionMode": "Indexed", "completions": 3, "parallelism": 2});
@@ -239,7 +239,7 @@ async fn an_indexed_job_gives_each_pod_its_number() {
     assert_eq!(indexes, ["0", "1", "2"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn workloads_that_never_become_ready_say_so() {
     let (_cluster, client) = fast(Duration::from_millis(5)).await;
     let mut web = deployment("web", &knobs(&[("run", "image-pull")]));
@@ -291,7 +291,7 @@ async fn workloads_that_never_become_ready_say_so() {
     assert_eq!(claim.data["status"]["phase"], "Pending");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_goes_wrong_is_told_in_events_that_are_counted() {
     let (_cluster, client) = fast(Duration::from_millis(1)).await;
     create(&client, pod("p", "Always", &knobs(&[("run", "crash"), ("failures", "3")]))).await;
@@ -320,7 +320,7 @@ async fn what_goes_wrong_is_told_in_events_that_are_counted() {
     assert!(find("j", "BackoffLimitExceeded", "Job has reached").is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_volume_waits_to_be_had_and_a_claim_for_the_volume_that_it_names() {
     let (_cluster, client) = cluster().await;
     let claims = api(&client, "v1", "PersistentVolumeClaim");
@@ -344,7 +344,7 @@ async fn a_volume_waits_to_be_had_and_a_claim_for_the_volume_that_it_names() {
     eventually(&volumes, "v", "bound", |v| v["status"]["phase"] == "Bound").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_paused_deployment_says_so_and_goes_on_afterwards() {
     let (_cluster, client) = fast(Duration::from_millis(1)).await;
     let mut web = deployment("web", &json!({}));
@@ -362,7 +362,7 @@ async fn a_paused_deployment_says_so_and_goes_on_afterwards() {
     assert_eq!(condition(&done, "Progressing")["status"], "True");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_slow_comes_late_and_goes_late() {
     let (_cluster, client) = cluster().await;
     let late = knobs(&[("after", "200ms")]);

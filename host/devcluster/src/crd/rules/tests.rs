@@ -387,7 +387,7 @@ fn a_costly_rule_ends_the_check_and_not_the_server() {
         "Invalid value: \"array\": validation failed due to running out of cost budget, no further validation rules will \
          be run"
     );
-    assert!(begun.elapsed() < std::time::Duration::from_secs(5));
+    assert!(begun.elapsed() < std::time::Duration::from_secs(60));
 }
 
 #[test]

@@ -95,7 +95,7 @@ async fn only_writes_over_a_version_meet_conflicts_and_only_reads_of_the_cache_a
     assert_eq!((read(&address).await, read(&cached).await), (json!("2"), json!("1")), "the newest state, the cache");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn watches_end_break_off_and_are_too_old() {
     let cluster = cluster().await;
     let calm = cluster.router();

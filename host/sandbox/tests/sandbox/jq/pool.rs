@@ -1,6 +1,6 @@
 //! Warm instances: nothing of one evaluation is left for the next, and any number of threads may ask.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_domain::limits::{JQ_WARM_INSTANCES, JqLimits};
 use barbless_sandbox::{Config, JqError, Sandbox};
@@ -102,14 +102,19 @@ fn whoever_waits_too_long_for_a_turn_is_told() {
     let quick = wait(sandbox.jq_with(". + 1", JqLimits { wall_ms: 200, ..JqLimits::default() })).unwrap();
     std::thread::scope(|scope| {
         let hogs: Vec<_> = (0..2).map(|_| scope.spawn(|| apply(&busy, "null").unwrap_err())).collect();
-        std::thread::sleep(Duration::from_millis(500));
-        let begun = Instant::now();
-        let error = apply(&quick, "1").unwrap_err();
+        let error = loop {
+            assert!(!hogs.iter().all(|hog| hog.is_finished()), "it was never turned away");
+            match apply(&quick, "1") {
+                // They have not taken the places yet.
+                Ok(_) => std::thread::sleep(Duration::from_millis(10)),
+                Err(error) => break error,
+            }
+        };
         assert!(matches!(error, JqError::TimedOut { limit_ms: 200, .. }), "{error:?}");
-        assert!(begun.elapsed() < Duration::from_secs(3), "{:?}", begun.elapsed());
+        assert!(!hogs.iter().any(|hog| hog.is_finished()), "it was told before a place was free");
         for hog in hogs {
             assert_eq!(hog.join().unwrap().reason(), "JqTimedOut");
         }
     });
-    assert_eq!(apply(&quick, "1").unwrap(), ["2"]);
+    assert_eq!((0..100).find_map(|_| apply(&quick, "1").ok()).expect("the places are free again"), ["2"]);
 }
