@@ -217,6 +217,7 @@ impl DevCluster {
     pub async fn serve(&self, address: SocketAddr) -> Result<Server, Error> {
         let listener = bind(address).await?;
         let local = listener.local_addr().map_err(|source| Error::Listen { address, source })?;
+        let listener = axum::serve::ListenerExt::tap_io(listener, |stream| send_at_once(stream));
         Ok(self.serve_on(listener, local, None))
     }
 
@@ -329,6 +330,13 @@ impl DevCluster {
     /// Ends all faults that were injected here (those of gates stay). Requests that already hang are not answered any more: their client is taken for dead.
     pub fn heal(&self) {
         self.shared.faults.heal();
+    }
+}
+
+/// With Nagle's algorithm an event of a watch waits up to 40 ms for the acknowledgement of the one before.
+fn send_at_once(stream: &tokio::net::TcpStream) {
+    if let Err(error) = stream.set_nodelay(true) {
+        tracing::debug!(%error, "TCP_NODELAY cannot be set");
     }
 }
 

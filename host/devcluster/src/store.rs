@@ -58,7 +58,8 @@ impl Stored {
 
     /// The object as JSON text, made once however many clients read it.
     pub(crate) fn bytes(&self) -> Bytes {
-        self.bytes.get_or_init(|| kind_first(&self.value).into()).clone()
+        // A copy of the exact size: the buffer has grown to up to twice the text, and this is kept with the object.
+        self.bytes.get_or_init(|| Bytes::copy_from_slice(&kind_first(&self.value))).clone()
     }
 
     /// The object as it stands in a list of its kind: without its kind, which the list has.

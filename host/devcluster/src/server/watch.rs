@@ -158,7 +158,8 @@ impl Watcher {
                         continue;
                     }
                 }
-                if !self.frames.is_empty() {
+                // A whole batch may have been about other objects; no signal comes for what is behind it.
+                if !self.frames.is_empty() || self.cursor < current {
                     continue;
                 }
             }

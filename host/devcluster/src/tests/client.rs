@@ -131,3 +131,17 @@ async fn dynamic_objects_and_namespaces_work() {
         matches!(error, kube::Error::Api(ref s) if s.code == 404 && s.message == "namespaces \"nowhere\" not found")
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_finds_its_change_behind_hundreds_of_others() {
+    let (_cluster, client) = cluster().await;
+    let api = Api::<ConfigMap>::default_namespaced(client);
+    let start = api.list(&ListParams::default()).await.unwrap().metadata.resource_version.unwrap();
+    for number in 0..=300 {
+        let map = serde_json::from_value(json!({"metadata": {"name": format!("m{number}")}})).unwrap();
+        api.create(&PostParams::default(), &map).await.unwrap();
+    }
+    let last = WatchParams::default().fields("metadata.name=m300").disable_bookmarks().timeout(10);
+    let events: Vec<_> = api.watch(&last, &start).await.unwrap().try_collect().await.unwrap();
+    assert_eq!(events.len(), 1);
+}
