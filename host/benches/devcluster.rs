@@ -13,6 +13,7 @@ mod envtest;
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::{AsyncBufReadExt as _, StreamExt as _, TryStreamExt as _};
@@ -46,7 +47,10 @@ fn main() {
                 .unwrap();
             let mut url = String::new();
             BufReader::new(child.stdout.take().unwrap()).read_line(&mut url).unwrap();
-            let client = Client::try_from(kube::Config::new(url.trim().parse().unwrap())).unwrap();
+            let mut config = kube::Config::new(url.trim().parse().unwrap());
+            // Reading the system's certificates would take longer than the start that is measured.
+            config.root_cert = Some(Vec::new());
+            let client = Client::try_from(config).unwrap();
             let version = axum::http::Request::get("/readyz").body(Vec::new()).unwrap();
             client.request_text(version).await.unwrap();
             let started = begun.elapsed();
@@ -97,7 +101,8 @@ async fn measure(client: &Client, processes: &[String], started: Duration, sizes
     many(sizes.objects, |index| ask_owned(client, "POST", collection.clone(), config_map(index, "first"))).await;
     rows.push(("creates a second", rate(sizes.objects, begun), true));
     let grown = resident_mib(processes) - idle;
-    rows.push(("memory of {objects} objects of 1 KB, MiB", grown, false));
+    rows.push(("memory with {objects} objects of 1 KB, MiB", idle + grown, false));
+    rows.push(("memory per object, KiB", grown * 1024.0 / sizes.objects as f64, false));
 
     let applies = [
         ("applies that create, a second", json!({"a": "1", "b": "2"})),
@@ -116,7 +121,10 @@ async fn measure(client: &Client, processes: &[String], started: Duration, sizes
         rows.push((what, rate(sizes.requests, begun), true));
     }
     let begun = Instant::now();
-    many(sizes.requests, |index| ask_owned(client, "GET", format!("{collection}/{}", name(index)), Value::Null)).await;
+    many(sizes.requests, |index| {
+        ask_owned(client, "GET", format!("{collection}/{}", name(index % sizes.objects)), Value::Null)
+    })
+    .await;
     rows.push(("gets a second", rate(sizes.requests, begun), true));
 
     const LISTS: usize = 5;
@@ -134,29 +142,30 @@ async fn measure(client: &Client, processes: &[String], started: Duration, sizes
 async fn fan_out(client: &Client, sizes: &Sizes) -> (usize, Duration) {
     const CHANGES: usize = 200;
     let path = format!("{NAMESPACE}/configmaps/{}", name(0));
-    let object = ask(client, "GET", &path, &Value::Null).await;
-    let version = object["metadata"]["resourceVersion"].as_str().unwrap();
+    // The version of the list: that of the object is thousands of changes old, and too old for a watch.
+    let list = ask(client, "GET", &format!("{NAMESPACE}/configmaps?limit=1"), &Value::Null).await;
+    let list: Value = serde_json::from_str(&list).unwrap();
+    let version = list["metadata"]["resourceVersion"].as_str().unwrap();
     let watch = format!("{NAMESPACE}/configmaps?watch=true&resourceVersion={version}&timeoutSeconds=120");
-    let begun = Instant::now();
+    // All watches are open before the clock starts.
+    let open = Arc::new(tokio::sync::Barrier::new(sizes.watchers + 1));
     let watchers = (0..sizes.watchers).map(|_| {
-        let (client, watch) = (client.clone(), watch.clone());
+        let (client, watch, open) = (client.clone(), watch.clone(), Arc::clone(&open));
         async move {
             let request = axum::http::Request::get(watch).body(Vec::new()).unwrap();
-            let mut lines = client.request_stream(request).await.unwrap().lines();
-            let (mut seen, last) = (0, format!("change-{}", CHANGES - 1));
-            while let Some(line) = lines.try_next().await.unwrap() {
-                // What was written before the object was read last does not count.
-                seen += usize::from(line.contains("\"change-"));
-                if line.contains(&last) {
-                    return seen;
-                }
+            let stream = client.request_stream(request).await;
+            open.wait().await;
+            let mut lines = stream.unwrap().lines();
+            for _ in 0..CHANGES {
+                let line = lines.try_next().await.unwrap().expect("the watch lasts");
+                assert!(line.starts_with(r#"{"type":"MODIFIED""#), "{line}");
             }
-            panic!("a watch has ended")
+            CHANGES
         }
     });
     let watchers = watchers.map(tokio::spawn).collect::<Vec<_>>();
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    let paused = Duration::from_millis(500);
+    open.wait().await;
+    let begun = Instant::now();
     for change in 0..CHANGES {
         ask(client, "PATCH-MERGE", &path, &json!({"data": {"mark": format!("change-{change}")}})).await;
     }
@@ -164,7 +173,7 @@ async fn fan_out(client: &Client, sizes: &Sizes) -> (usize, Duration) {
     for watcher in watchers {
         events += watcher.await.unwrap();
     }
-    (events, begun.elapsed().saturating_sub(paused))
+    (events, begun.elapsed())
 }
 
 fn name(index: usize) -> String {
@@ -184,7 +193,7 @@ async fn ask_owned(client: &Client, method: &'static str, path: String, body: Va
     ask(client, method, &path, &body).await;
 }
 
-async fn ask(client: &Client, method: &str, path: &str, body: &Value) -> Value {
+async fn ask(client: &Client, method: &str, path: &str, body: &Value) -> String {
     let (method, kind) = match method {
         "PATCH" => ("PATCH", "application/apply-patch+yaml"),
         "PATCH-MERGE" => ("PATCH", "application/merge-patch+json"),
@@ -192,9 +201,8 @@ async fn ask(client: &Client, method: &str, path: &str, body: &Value) -> Value {
     };
     let bytes = if body.is_null() { Vec::new() } else { serde_json::to_vec(body).unwrap() };
     let request = axum::http::Request::builder().method(method).uri(path).header("content-type", kind);
-    let text = client.request_text(request.body(bytes).unwrap()).await.unwrap();
-    // Large answers are not read: that would measure this program.
-    if text.len() > 64 * 1024 { Value::Null } else { serde_json::from_str(&text).unwrap() }
+    // Answers are not parsed: that would measure this program.
+    client.request_text(request.body(bytes).unwrap()).await.unwrap()
 }
 
 /// Memory that processes have of their own.
