@@ -11,6 +11,7 @@
 
 #[path = "../it/envtest/bare.rs"]
 mod bare;
+mod cascade;
 #[path = "../it/envtest.rs"]
 mod envtest;
 mod generate;
@@ -28,6 +29,8 @@ use side::{Answer, Side};
 const LENGTH: usize = 60;
 /// Every so many-th episode ends with what watches tell of it.
 const WATCHED: u64 = 3;
+/// Every so many-th episode is followed by the deletion of an object that owns others.
+const CASCADED: u64 = 5;
 /// After so many differences the rest would say little.
 const DIFFERENCES: u64 = 150;
 
@@ -133,7 +136,15 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
         let mut agreed = true;
         for _ in 0..LENGTH {
             let request = scene.next(&sides.1);
-            let (ours, theirs) = futures::join!(sides.0.ask(&request), sides.1.ask(&request));
+            let (ours, mut theirs) = futures::join!(sides.0.ask(&request), sides.1.ask(&request));
+            // This list comes from a cache, which may be behind.
+            for _ in 0..if request.path.ends_with("?resourceVersion=0") { 100 } else { 0 } {
+                if ours == theirs {
+                    break;
+                }
+                tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+                theirs = sides.1.ask(&request).await;
+            }
             asked += 1;
             if trace {
                 println!("{} {} {}\n  ours {} {}", request.method, request.path, request.body, ours.code, ours.body);
@@ -166,6 +177,20 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
                 if ours != theirs {
                     unexplained += 1;
                     report(episode, &side::Request::get(format!("{collection}?watch=true")), ours, theirs);
+                }
+            }
+        }
+        if episode.is_multiple_of(CASCADED) {
+            for (request, ours, theirs) in cascade::play(seed, episode, &clients).await {
+                asked += 1;
+                if ours != theirs {
+                    unexplained += 1;
+                    report(episode, &request, &ours, &theirs);
+                } else if trace {
+                    println!(
+                        "{} {} {}\n  both {} {}",
+                        request.method, request.path, request.body, ours.code, ours.body
+                    );
                 }
             }
         }

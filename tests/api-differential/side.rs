@@ -124,7 +124,8 @@ impl Side {
         answers
     }
 
-    async fn text(&self, path: String) -> String {
+    /// An answer as it is.
+    pub(crate) async fn text(&self, path: String) -> String {
         let request = axum::http::Request::get(path).body(kube::client::Body::empty()).unwrap();
         let body = self.client.send(request).await.unwrap().into_body();
         let bytes = axum::body::to_bytes(axum::body::Body::new(body), 64 << 20).await.unwrap();
