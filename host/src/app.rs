@@ -17,7 +17,7 @@ use crate::{build, dev, devcluster, fixtures, history, inspect, plan, render, re
 /// # Errors
 /// A report for the user.
 pub fn run(cli: Cli) -> Result<Exit, Report> {
-    telemetry::start(&cli.log_level, cli.log_format)?;
+    let _telemetry = telemetry::start(&cli)?;
     match cli.command {
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
         Command::Operator(args) => runtime()?.block_on(crate::operator::command(&args)),

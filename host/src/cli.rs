@@ -31,12 +31,13 @@ pub use operator::Operator;
                         standard error."
 )]
 pub struct Cli {
-    /// What is logged: a level, or levels by module such as `barbless=debug,warn`.
-    #[arg(long, global = true, env = "BARBLESS_LOG_LEVEL", default_value = "warn", value_name = "FILTER")]
-    pub log_level: String,
-    /// How log lines look.
-    #[arg(long, global = true, env = "BARBLESS_LOG_FORMAT", value_enum, default_value = "text")]
-    pub log_format: LogFormat,
+    /// What is logged: a level, or levels by module such as `barbless=debug,warn`; `warn` unless given, and
+    /// `warn,barbless=info` for the operator.
+    #[arg(long, global = true, env = "BARBLESS_LOG_LEVEL", value_name = "FILTER")]
+    pub log_level: Option<String>,
+    /// How log lines look; `text` unless given, and `json` for an operator that does not write to a terminal.
+    #[arg(long, global = true, env = "BARBLESS_LOG_FORMAT", value_enum)]
+    pub log_format: Option<LogFormat>,
     /// What to do.
     #[command(subcommand)]
     pub command: Command,

@@ -16,6 +16,7 @@ use barbless_domain::status::Status;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::Instrument as _;
 
 use crate::metrics::Registration;
 use crate::notice::Notice;
@@ -27,6 +28,7 @@ pub(crate) mod inspect;
 pub mod instance;
 pub(crate) mod jq;
 pub(crate) mod library;
+mod log;
 mod lookup;
 pub(crate) mod package;
 pub(crate) mod rehearsal;
@@ -35,6 +37,7 @@ mod report;
 mod requests;
 mod seed;
 pub mod shown;
+mod spans;
 pub(crate) mod trial;
 
 pub(crate) use hooks::{hint_of, in_namespace};
@@ -143,6 +146,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
     let stop = CancellationToken::new();
     let inspected = Arc::downgrade(&context);
     let driver = Driver {
+        spans: spans::Spans::new(context.instance.id.clone(), context.services.metrics.clone()),
         context,
         state,
         inbox,
@@ -167,6 +171,7 @@ struct Context {
 
 impl Context {
     fn notice(&self, notice: Notice) {
+        log::notice(&self.instance.id, &notice);
         self.services.notices.send(&self.instance.id.to_string(), notice);
     }
 }
@@ -179,6 +184,7 @@ struct Driver {
     flying: BTreeMap<Ticket, Stop>,
     stop: CancellationToken,
     clock: LoopClock,
+    spans: spans::Spans,
     /// Held by everything that [`Handle::ended`] waits for.
     busy: Arc<DropGuard>,
     /// Its measurements, as long as the loop goes on.
@@ -266,7 +272,10 @@ impl Driver {
 
     fn step(&mut self, event: Event) {
         let now = self.clock.now();
-        for effect in self.state.step(|app| pipeline::step(app, event, now)) {
+        self.spans.before(&event);
+        let effects = self.state.step(|app| pipeline::step(app, event, now));
+        self.state.read(|app| self.spans.after(app));
+        for effect in effects {
             self.perform(effect);
         }
     }
@@ -299,7 +308,10 @@ impl Driver {
                 let Some(ticket) = effect.ticket() else { return };
                 let stop = Stop::default();
                 self.flying.insert(ticket, stop.clone());
-                tokio::spawn(answer(Arc::clone(&self.context), effect, ticket, stop, Arc::clone(&self.busy)));
+                let span = self.spans.of(&effect);
+                tokio::spawn(
+                    answer(Arc::clone(&self.context), effect, ticket, stop, Arc::clone(&self.busy)).instrument(span),
+                );
             }
         }
     }
@@ -320,13 +332,14 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     }
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let begun = Instant::now();
-    let work = tokio::spawn(act(Arc::clone(&context), effect, stop));
+    let work = tokio::spawn(act(Arc::clone(&context), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %context.instance.id, %error, "an effect ended in a panic: this is a bug of the host");
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
     });
     match &answer {
         Answer::Failed(failure) | Answer::Refused(failure) => {
+            crate::telemetry::fail(&tracing::Span::current(), &failure.reason);
             context.notice(Notice::Failed { what, failure: failure.clone() });
         }
         Answer::Cancelled => context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: "cancelled".into() }),

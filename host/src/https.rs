@@ -79,6 +79,18 @@ impl Server {
         self.address
     }
 
+    /// Exports when the certificate in use expires.
+    pub fn export_expiry(&self, metrics: &crate::metrics::Metrics) {
+        let expires = self.certificates.expires.subscribe();
+        let read = move || Some((expires.borrow().0 / 1000) as f64);
+        metrics.process().gauge(
+            "barbless_certificate_expiration_timestamp_seconds",
+            "Expiry of the serving certificate",
+            &[],
+            read,
+        );
+    }
+
     /// What the leader writes on the Lease, for commands to find it.
     #[must_use]
     pub fn lease_annotations(&self) -> BTreeMap<String, String> {

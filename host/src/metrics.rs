@@ -19,12 +19,18 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, LabelSetEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
+use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::driver::State;
 
+mod process;
+mod state;
 #[cfg(test)]
 mod tests;
+
+pub use process::Process;
+pub(crate) use process::Reconciling;
 
 /// The text format of Prometheus, by its media type.
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -39,6 +45,7 @@ struct Inner {
     /// States, each with the number of its registration.
     applications: Mutex<BTreeMap<String, (u64, State)>>,
     registrations: AtomicU64,
+    process: Process,
 }
 
 /// Whole whatever happens while a lock is held: the maps are changed by calls that do not panic half-way.
@@ -67,7 +74,25 @@ impl Metrics {
         Registration { metrics: self.clone(), application: application.to_owned(), number }
     }
 
-    /// What the host measures, in the text format of Prometheus.
+    /// The metrics that belong to no application.
+    #[must_use]
+    pub fn process(&self) -> &Process {
+        &self.0.process
+    }
+
+    /// Both pages.
+    pub fn router(&self) -> Router {
+        let turn = Arc::new(Semaphore::new(1));
+        let route = |text: Text| {
+            let (metrics, turn) = (self.clone(), Arc::clone(&turn));
+            get(move || page(metrics, text, turn))
+        };
+        Router::new()
+            .route("/metrics", route(|metrics| Ok(metrics.host_text()? + &metrics.process().text()?)))
+            .route("/metrics/hooks", route(Self::hooks_text))
+    }
+
+    /// What the host measures of applications, in the text format of Prometheus.
     ///
     /// # Errors
     /// If a number cannot be written, which is a bug of the host.
@@ -88,19 +113,20 @@ impl Metrics {
     /// # Errors
     /// If nothing can listen there.
     pub async fn serve(&self, listen: SocketAddr) -> std::io::Result<(SocketAddr, AbortOnDropHandle<()>)> {
-        let listener = tokio::net::TcpListener::bind(listen).await?;
-        let address = listener.local_addr()?;
-        let (host, hooks) = (self.clone(), self.clone());
-        let router = Router::new()
-            .route("/metrics", get(move || async move { page(host.host_text()) }))
-            .route("/metrics/hooks", get(move || async move { page(hooks.hooks_text()) }));
-        let serving = tokio::spawn(async move {
-            if let Err(error) = axum::serve(listener, router).await {
-                tracing::error!(%error, "measurements are no longer served");
-            }
-        });
-        Ok((address, AbortOnDropHandle::new(serving)))
+        serve(listen, self.router()).await
     }
+}
+
+/// Serves plain HTTP until the handle is dropped; gives the address.
+pub(crate) async fn serve(listen: SocketAddr, router: Router) -> std::io::Result<(SocketAddr, AbortOnDropHandle<()>)> {
+    let listener = tokio::net::TcpListener::bind(listen).await?;
+    let address = listener.local_addr()?;
+    let serving = tokio::spawn(async move {
+        if let Err(error) = axum::serve(listener, router).await {
+            tracing::error!(%error, "measurements are no longer served");
+        }
+    });
+    Ok((address, AbortOnDropHandle::new(serving)))
 }
 
 /// An application whose measurements are exported. With it go its series.
@@ -121,8 +147,16 @@ impl Drop for Registration {
     }
 }
 
-fn page(text: Result<String, fmt::Error>) -> Response {
-    match text {
+type Text = fn(&Metrics) -> Result<String, fmt::Error>;
+
+/// A page of thousands of applications is megabytes: one is written at a time, and not on a thread of the runtime.
+async fn page(metrics: Metrics, text: Text, turn: Arc<Semaphore>) -> Response {
+    let turn = turn.acquire_owned().await;
+    let writing = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        text(&metrics)
+    });
+    match writing.await.unwrap_or(Err(fmt::Error)) {
         Ok(text) => ([(header::CONTENT_TYPE, TEXT)], text).into_response(),
         Err(error) => (axum::http::StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
@@ -186,36 +220,12 @@ impl Collector for HostPage {
         }
         let applications: Vec<(String, State)> =
             locked(&self.0.0.applications).iter().map(|(name, (_, state))| (name.clone(), state.clone())).collect();
-        if applications.is_empty() {
-            return Ok(());
-        }
-        let help =
-            "Tasks that wait or are under way in a queue: that of the life of an application, and those of its hooks";
-        let mut lengths = encoder.encode_descriptor("barbless_queue_length", help, None, MetricType::Gauge)?;
+        let mut gauges = state::Gauges::default();
         for (name, state) in &applications {
-            let queues = state.read(|app| {
-                let hooks = app.hook_queues().iter().map(|(queue, tasks)| (format!("{name}/{queue}"), tasks.len()));
-                std::iter::once((name.clone(), app.lifecycle().len())).chain(hooks).collect::<Vec<_>>()
-            });
-            for (queue, length) in queues {
-                write(&mut lengths, &[("application", name), ("queue", &queue)], &gauge(length))?;
-            }
+            state.read(|app| gauges.read(name, app));
         }
-        let help = "Applications by version of the package in force and state";
-        let mut infos = encoder.encode_descriptor("barbless_application_info", help, None, MetricType::Gauge)?;
-        for (name, state) in &applications {
-            let (version, state) = state.read(|app| {
-                let version = app.loaded().map(|loaded| loaded.version.clone()).unwrap_or_default();
-                (version, app.status().summary.state)
-            });
-            write(&mut infos, &[("application", name), ("version", &version), ("state", &state)], &gauge(1))?;
-        }
-        Ok(())
+        gauges.encode(&mut encoder)
     }
-}
-
-fn gauge(count: usize) -> Value {
-    Value::Gauge(f64::from(u32::try_from(count).unwrap_or(u32::MAX)))
 }
 
 #[derive(Debug)]

@@ -23,6 +23,7 @@ pub mod admission;
 mod config;
 mod election;
 mod fleet;
+mod probes;
 mod supervisor;
 mod surroundings;
 
@@ -68,6 +69,7 @@ impl Shared {
 #[derive(Debug)]
 pub struct Operator {
     shared: Arc<Shared>,
+    _probes: probes::Probes,
     /// None of them ends; they go with the operator.
     tasks: JoinSet<()>,
     https: Option<https::Serving>,
@@ -112,7 +114,9 @@ impl Operator {
     /// If its configuration is not valid, its data folder is not usable, or the cluster does not answer or has no
     /// Applications.
     pub async fn start(client: kube::Client, sandbox: Sandbox, mut config: Config) -> Result<Self, Report> {
-        let cluster = Cluster::new(client);
+        let metrics = Metrics::default();
+        let probes = probes::Probes::start(config.listen, &metrics).await?;
+        let cluster = Cluster::new(metrics.process().metered(&client));
         let fleet = Fleet::new(surroundings::first(&cluster, &config).await?);
         let runs = match &config.data_dir {
             Some(dir) => RunLog::open(dir).map_err(|error| {
@@ -122,6 +126,9 @@ impl Operator {
         };
         let https = https::Server::bind(&config.https, &cluster, &config.namespace).await?;
         config.lease_annotations.extend(https.iter().flat_map(https::Server::lease_annotations));
+        if let Some(server) = &https {
+            server.export_expiry(&metrics);
+        }
         // Port 0 has become a number.
         config.https.secure_listen = https.as_ref().map(https::Server::address);
         let fence = Fence::default();
@@ -132,7 +139,7 @@ impl Operator {
             health: config.health.clone(),
             runs: runs.bounded(config.run_records_bytes),
             notices: Notices::default(),
-            metrics: Metrics::default(),
+            metrics,
             // Leaders write one after the other, so each goes on at once with a release that the one before had begun.
             owner: format!("holder of Lease {}/{LEASE}", config.namespace),
             // Each application gets that of its namespace.
@@ -141,12 +148,13 @@ impl Operator {
         let bundles = config.data_dir.as_ref().map(|dir| dir.join("bundles"));
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
         let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, fence });
+        probes.show(&shared);
         let mut tasks = JoinSet::new();
         tasks.spawn(fleet::watch_applications(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_file(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_version(Arc::clone(&shared)));
         let https = https.map(|server| server.spawn(secure_routes(&shared)));
-        Ok(Self { https, shared, tasks })
+        Ok(Self { https, shared, _probes: probes, tasks })
     }
 
     /// What its parts work with.

@@ -1,8 +1,25 @@
-//! Logs. Data goes to standard output, everything else, logs included, to standard error.
+//! Logs and traces. Data goes to standard output, everything else, logs included, to standard error.
 
 use std::io::IsTerminal as _;
 
-use tracing_subscriber::EnvFilter;
+use opentelemetry::trace::TracerProvider as _;
+use opentelemetry_sdk::trace::SdkTracerProvider;
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::prelude::*;
+use tracing_subscriber::{EnvFilter, fmt};
+
+use crate::cli::{Cli, Command};
+use crate::report::{Exit, Report};
+
+mod json;
+mod otlp;
+
+/// Target of the spans that are exported. Those of libraries are not: nobody has checked their fields for secrets.
+pub(crate) const SPANS: &str = "barbless::span";
+/// What the operator logs unless told otherwise.
+const OPERATOR_FILTER: &str = "warn,barbless=info";
+/// What other commands log. They show what happens to an application in their own output.
+const COMMAND_FILTER: &str = "warn,barbless::application=off,barbless::hook=off";
 
 /// How log lines look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -13,24 +30,63 @@ pub enum LogFormat {
     Json,
 }
 
-/// Starts logging; a filter like `info` or `barbless=debug,kube=warn`.
+/// Sends the remaining spans when it is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct Telemetry(Option<SdkTracerProvider>);
+
+impl Drop for Telemetry {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = self.0.as_ref().map(SdkTracerProvider::shutdown) {
+            tracing::warn!(%error, "the last spans are lost");
+        }
+    }
+}
+
+/// Starts logging. The operator and `dev` also export spans if the `OTEL_*` variables ask for it. Call it outside of a
+/// runtime.
 ///
 /// # Errors
 /// If the filter is malformed.
-pub fn start(filter: &str, format: LogFormat) -> Result<(), crate::report::Report> {
-    let filter = EnvFilter::try_new(filter).map_err(|error| {
-        crate::report::Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
+pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
+    let (is_operator, is_terminal) = (matches!(cli.command, Command::Operator(_)), std::io::stderr().is_terminal());
+    let traces = is_operator || matches!(cli.command, Command::Dev(_));
+    let format = cli.log_format.unwrap_or(if is_operator && !is_terminal { LogFormat::Json } else { LogFormat::Text });
+    let filter = cli.log_level.as_deref().unwrap_or(if is_operator { OPERATOR_FILTER } else { COMMAND_FILTER });
+    let filter = EnvFilter::try_new(format!("{filter},{SPANS}=off")).map_err(|error| {
+        Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
-            .exit(crate::report::Exit::Usage)
+            .exit(Exit::Usage)
     })?;
-    let builder = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal());
-    // A second start, as in tests, keeps the first.
-    let _ = match format {
-        LogFormat::Text => builder.with_target(false).try_init(),
-        LogFormat::Json => builder.json().try_init(),
+    let lines = fmt::layer().with_writer(std::io::stderr);
+    let lines = match format {
+        LogFormat::Text => lines.with_ansi(is_terminal).with_target(false).boxed(),
+        LogFormat::Json => lines.event_format(json::Json).boxed(),
     };
-    Ok(())
+    let provider = if traces { otlp::provider() } else { Ok(None) };
+    let registry = tracing_subscriber::registry();
+    // A second start, as in tests, keeps the first.
+    let _ = match &provider {
+        Ok(Some(provider)) => {
+            let spans = tracing_opentelemetry::layer()
+                .with_tracer(provider.tracer("barbless"))
+                .with_location(false)
+                .with_threads(false)
+                .with_target(false)
+                .with_tracked_inactivity(false)
+                .with_filter(filter_fn(|it| it.target() == SPANS));
+            registry.with(lines.with_filter(filter)).with(spans).try_init()
+        }
+        _ => registry.with(lines).with(filter).try_init(),
+    };
+    // Clusters inject these variables into all Pods; one that does not suit us must not keep the operator from starting.
+    Ok(Telemetry(provider.unwrap_or_else(|error| {
+        tracing::warn!(error, "traces are not exported");
+        None
+    })))
+}
+
+/// Marks a span as failed. It gets the stable reason only, for a message may quote values.
+pub(crate) fn fail(span: &tracing::Span, reason: &str) {
+    span.record("otel.status_code", "error").record("error.type", reason);
 }

@@ -10,6 +10,7 @@ mod election;
 mod isolation;
 mod killed;
 mod life;
+mod observability;
 mod packages;
 
 use std::path::PathBuf;

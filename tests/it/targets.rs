@@ -23,6 +23,7 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "release::load::two_hundred_objects_cost_what_they_must",
         "counts every write; where a server is slow there are signs of life of the operation beside",
     ),
+    ("operator::observability::", "are about what the process tells, not about the API"),
     ("runs::", "are about what is kept of runs, not about the API"),
 ];
 
@@ -34,6 +35,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ),
     ("hooks::patches::a15_conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
+    ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::killed::", "have a fault of their own at every write"),
     (
         "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",

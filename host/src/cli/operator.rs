@@ -42,6 +42,9 @@ pub struct Operator {
     /// The HTTPS server.
     #[command(flatten)]
     pub https: super::Https,
+    /// Address for /livez, /readyz and /metrics over plain HTTP, such as 0.0.0.0:8080; they are not served unless given.
+    #[arg(long, value_name = "ADDRESS")]
+    pub listen: Option<std::net::SocketAddr>,
     /// Apply the custom resource definitions at the start.
     #[arg(long)]
     pub install_crds: bool,

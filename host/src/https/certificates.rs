@@ -88,11 +88,13 @@ pub(super) struct Certificates {
     store: TrustStore,
     names: BTreeSet<String>,
     served: watch::Sender<Option<Arc<CertifiedKey>>>,
+    /// Of the one that is served; the epoch if there is none.
+    pub(super) expires: watch::Sender<Time>,
 }
 
 impl Certificates {
     pub(super) fn new(store: TrustStore, names: BTreeSet<String>) -> Self {
-        Self { store, names, served: watch::Sender::new(None) }
+        Self { store, names, served: watch::Sender::new(None), expires: watch::Sender::default() }
     }
 
     /// Gets the first certificate. That it cannot be published yet does not keep the operator from starting.
@@ -149,6 +151,8 @@ impl Certificates {
         let stored = self.store.replace_keys(stored, serde_json::to_vec(&kept)?).await?;
         let served = rotation::to_serve(&facts(&kept), &self.names, now);
         self.served.send_replace(served.and_then(|index| kept.get(index)?.certified()));
+        self.expires
+            .send_replace(served.and_then(|index| kept.get(index)).map(|it| it.generation.expires).unwrap_or_default());
         let bundle: String = kept.iter().map(|it| it.ca.as_str()).collect();
         self.store.publish(&bundle).await?;
         for issued in &mut kept {

@@ -180,3 +180,31 @@ fn a_run_that_ends_after_its_application_leaves_nothing() {
     metrics.ran(&record("sync", RunEnd::Ok, vec![measured("pods", MetricKind::Gauge, 1.0, &[])]));
     assert_eq!((metrics.host_text().unwrap().trim(), metrics.hooks_text().unwrap().trim()), ("", ""));
 }
+
+#[test]
+fn processor_time_is_read_whatever_the_program_is_called() {
+    assert_eq!(process::cpu_seconds("7 (a) b) S 1 7 7 0 -1 4194560 90 0 0 0 250 25 9 9 20 0"), Some(2.75));
+    assert_eq!(process::cpu_seconds(""), None);
+}
+
+#[tokio::test]
+async fn requests_are_counted_by_their_answer_or_the_lack_of_one() {
+    let service = tower::service_fn(|request: axum::http::Request<kube::client::Body>| async move {
+        let status: u16 = request.uri().path()[1..].parse().map_err(std::io::Error::other)?;
+        axum::http::Response::builder().status(status).body(axum::body::Body::empty()).map_err(std::io::Error::other)
+    });
+    let process = Process::default();
+    let client = process.metered(&kube::Client::new(service, "default"));
+    for path in ["/200", "/200", "/429", "/nothing"] {
+        let answer = client.send(axum::http::Request::get(path).body(kube::client::Body::empty()).unwrap()).await;
+        assert_eq!(answer.is_err(), path == "/nothing");
+    }
+    let text = process.text().unwrap();
+    for (code, count) in [("200", 2), ("429", 1), ("<error>", 1)] {
+        assert!(
+            text.contains(&format!("rest_client_requests_total{{code=\"{code}\",method=\"GET\"}} {count}\n")),
+            "{text}"
+        );
+    }
+    assert!(text.contains("rest_client_request_duration_seconds_count{verb=\"GET\"} 4\n"), "{text}");
+}

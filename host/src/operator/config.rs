@@ -34,6 +34,8 @@ pub struct Config {
     pub packages: Vec<PathBuf>,
     /// Where bundles, compiled components and run records are kept.
     pub data_dir: Option<PathBuf>,
+    /// Where probes and metrics are served.
+    pub listen: Option<std::net::SocketAddr>,
     /// It applies the custom resource definitions.
     pub install_crds: bool,
     /// The health checks.
@@ -69,6 +71,7 @@ impl Config {
             file: args.config.clone(),
             packages: args.packages.clone(),
             data_dir: args.data_dir.clone(),
+            listen: args.listen,
             install_crds: args.install_crds,
             health: Assessor::load(&args.health)?,
             intervals: Intervals {

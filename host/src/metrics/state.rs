@@ -1,0 +1,73 @@
+//! Gauges that are read off the state of an application at each scrape, so that none outlives what it describes.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use barbless_domain::metrics::Value;
+use barbless_domain::pipeline::App;
+use barbless_domain::queue::Queue;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::MetricType;
+
+/// Name and help.
+type Gauge = (&'static str, &'static str);
+type Series = (Vec<(&'static str, String)>, f64);
+
+const INFO: Gauge = ("barbless_application_info", "Applications by version of the package in force and state");
+const CONDITION: Gauge = ("barbless_application_condition", "Conditions of applications, each with its present status");
+/// Deckhouse's name and labels, so that its alert works unchanged.
+const MAINTENANCE: Gauge = ("deckhouse_application_maintenance", "Applications in maintenance mode");
+const LENGTH: Gauge =
+    ("barbless_queue_length", "Tasks that wait or are under way in a lifecycle queue or a hook queue");
+const FAILURES: Gauge =
+    ("barbless_queue_failures", "Failures in a row of the task of a queue that has failed most often");
+
+/// The series of all applications; those of one gauge have to be written together.
+#[derive(Default)]
+pub(super) struct Gauges(BTreeMap<Gauge, Vec<Series>>);
+
+impl Gauges {
+    pub(super) fn read(&mut self, name: &str, app: &App) {
+        let (application, status) = (("application", name), app.status());
+        let version = app.loaded().map_or("", |loaded| loaded.version.as_str());
+        self.add(INFO, &[application, ("version", version), ("state", &status.summary.state)], 1.0);
+        for condition in status.published_conditions() {
+            self.add(CONDITION, &[application, ("type", &condition.kind), ("status", &condition.status)], 1.0);
+        }
+        if app.desired().is_some_and(|it| it.maintenance && !it.deleting) && status.summary.state != "Suspended" {
+            let id = app.id();
+            let labels = [
+                application,
+                ("namespace", id.namespace()),
+                ("name", id.name()),
+                ("state", "NoResourceReconciliation"),
+            ];
+            self.add(MAINTENANCE, &labels, 1.0);
+        }
+        self.queue(&[application, ("queue", name)], app.lifecycle());
+        for (queue, tasks) in app.hook_queues() {
+            self.queue(&[application, ("queue", &format!("{name}/{queue}"))], tasks);
+        }
+    }
+
+    fn queue<T>(&mut self, labels: &[(&'static str, &str)], queue: &Queue<T>) {
+        self.add(LENGTH, labels, queue.len() as f64);
+        self.add(FAILURES, labels, queue.iter().map(|entry| entry.failures).max().unwrap_or_default().into());
+    }
+
+    fn add(&mut self, gauge: Gauge, labels: &[(&'static str, &str)], value: f64) {
+        let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+        self.0.entry(gauge).or_default().push((labels, value));
+    }
+
+    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        for ((name, help), series) in &self.0 {
+            let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for (labels, value) in series {
+                let labels: Vec<_> = labels.iter().map(|(name, value)| (*name, value.as_str())).collect();
+                super::write(&mut metric, &labels, &Value::Gauge(*value))?;
+            }
+        }
+        Ok(())
+    }
+}
