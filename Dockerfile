@@ -14,6 +14,10 @@ RUN mkdir -p /out/usr/local/bin /out/data /out/tmp \
 FROM scratch
 COPY --from=build /out /
 USER 65532:65532
+LABEL org.opencontainers.image.title="barbless" \
+      org.opencontainers.image.description="Runs the hooks of Kubernetes packages in a WebAssembly sandbox" \
+      org.opencontainers.image.licenses="Apache-2.0"
+EXPOSE 8080 9443
 ENV BARBLESS_DATA_DIR=/data
 VOLUME /data
 ENTRYPOINT ["/usr/local/bin/barbless"]

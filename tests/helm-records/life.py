@@ -372,6 +372,32 @@ data:
     same(('password: "changed"' in rendered, 'before: "yes"' in rendered), (True, True), rendered)
 
 
+@check
+def the_chart_of_the_operator_is_installed_upgraded_and_removed(world):
+    root = Path(__file__).resolve().parents[2]
+    chart, helm = root / "deploy/chart", world.helm("barbless-system")
+    least = {"image": {"repository": "registry.example.com/barbless"}}
+    most = helm_python.values_from_yaml((root / "tests/deploy/all-values.yaml").read_text())
+    for values in (least, most):
+        same(helm_python.lint(chart, values, strict=True, namespace="ops", kube_version="v1.30.0").get("errors") or [], [], "lint")
+    refused(lambda: helm.install(chart, "barbless", {**least, "replicas": 1}), "replicas")
+    helm.install(chart, "barbless", least, create_namespace=True, wait="watcher", timeout=TIMEOUT)
+    deployment = "/apis/apps/v1/namespaces/barbless-system/deployments/barbless"
+    same(world.get(deployment)["status"]["readyReplicas"], 2, "the replicas")
+    same(world.get("/apis/deckhouse.io/v1alpha1/applications")["items"], [], "Applications are served")
+    # As the operator does.
+    webhook = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/barbless-system"
+    trust = [{"op": "add", "path": "/webhooks/0/clientConfig/caBundle", "value": "Y2E="}]
+    world.call("PATCH", webhook + "?fieldManager=barbless", trust, "application/json-patch+json")
+    # This cluster does not serve the kinds of the Prometheus operator.
+    del most["serviceMonitor"], most["prometheusRule"]
+    helm.upgrade(chart, "barbless", most, wait="watcher", timeout=TIMEOUT)
+    same(world.get(webhook)["webhooks"][0]["clientConfig"]["caBundle"], "Y2E=", "the CA after an upgrade")
+    helm.uninstall("barbless")
+    world.gone(deployment)
+    world.gone(webhook)
+
+
 def main():
     failed = 0
     with tempfile.TemporaryDirectory() as home:

@@ -5,6 +5,7 @@
 
 mod admission;
 mod api;
+mod chart;
 mod debug;
 mod election;
 mod isolation;

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | N1, N2 | nelm runs hooks of one weight at once, and deletes those that succeeded in a later stage; ours is H2 and H9 |
 
-mod chart;
+pub(crate) mod chart;
 mod helm;
 mod hooks;
 mod host;
@@ -20,4 +20,4 @@ mod site;
 mod tap;
 mod tracking;
 
-pub(crate) use site::helm_secret;
+pub(crate) use site::{Site, helm_secret};

@@ -36,6 +36,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("hooks::patches::a15_conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
+    ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
     (
         "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",

@@ -23,6 +23,11 @@ impl Chart {
         self
     }
 
+    /// Gives it values.
+    pub(crate) fn values(self, values: Value) -> Self {
+        Self { values, ..self }
+    }
+
     /// Adds a template with these objects, one document each.
     pub(crate) fn put(self, path: &str, objects: impl IntoIterator<Item = Object>) -> Self {
         let documents: Vec<String> = objects.into_iter().map(|object| object.0.to_string()).collect();

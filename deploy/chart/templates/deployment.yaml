@@ -1,0 +1,108 @@
+apiVersion: apps/v1
+kind: Deployment
+{{ include "barbless.own" . }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels:
+      {{- include "barbless.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "barbless.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        checksum/health-checks: {{ toJson .Values.healthChecks | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      serviceAccountName: barbless
+      # The Service would become variables such as BARBLESS_PORT, and the program reads its flags from BARBLESS_*.
+      enableServiceLinks: false
+      # preStop, 20 s for applications to finish their writes, then open requests and the last spans.
+      terminationGracePeriodSeconds: 45
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- range $key, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "barbless.selector" . | nindent 14 }}
+      containers:
+        - name: operator
+          {{- with .Values.image }}
+          {{- $repository := required "set image.repository to where you pushed the image of the Dockerfile" .repository }}
+          image: "{{ $repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
+          imagePullPolicy: {{ .pullPolicy }}
+          {{- end }}
+          args:
+            - operator
+            - --config=/etc/barbless/config.yaml
+            - --data-dir=/data/barbless
+            - --listen={{ .Values.bindAddress }}:8080
+            - --secure-listen={{ .Values.bindAddress }}:9443
+            - {{ print "--log-level=" .Values.log.level | quote }}
+            - --log-format={{ .Values.log.format }}
+            {{- if .Values.webhook.enabled }}
+            - --webhook-configuration={{ include "barbless.global" . }}
+            {{- end }}
+            {{- with .Values.watchNamespace }}
+            - --watch-namespace={{ . }}
+            {{- end }}
+            {{- if .Values.healthChecks }}
+            - --health-config=/etc/barbless/health.yaml
+            {{- end }}
+            {{- if .Values.upgradeCRDs }}
+            - --install-crds
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: http, containerPort: 8080}
+            - {name: https, containerPort: 9443}
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            timeoutSeconds: 5
+            periodSeconds: 5
+          lifecycle:
+            # The API server calls the webhook until it has seen the endpoint go.
+            preStop:
+              sleep: {seconds: 5}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            # The whole folder: a subPath is never updated.
+            - {name: config, mountPath: /etc/barbless, readOnly: true}
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - {name: config, configMap: {name: barbless}}
+        - {name: data, emptyDir: {sizeLimit: {{ .Values.dataSizeLimit | quote }}}}
+        - {name: tmp, emptyDir: {sizeLimit: 1Gi}}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}

@@ -1,0 +1,93 @@
+{{- if .Values.rbac.create }}
+{{- $global := include "barbless.global" . }}
+# In its own namespace: the Lease and the certificates. RBAC cannot restrict `create` to a name.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ include "barbless.own" . }}
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless], verbs: [get, update]}
+  - {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [barbless-ca], verbs: [get, list, watch, update]}
+---
+{{ include "barbless.binding" (list . "barbless" .Release.Namespace "Role" "barbless") }}
+---
+# What has no namespace.
+{{- $name := print $global ":operator" }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . $name "") }}
+rules:
+  - {apiGroups: [deckhouse.io], resources: [packagerepositories], verbs: [get, list, watch]}
+  {{- if .Values.watchNamespace }}
+  - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get]}
+  {{- else }}
+  - {apiGroups: [deckhouse.io], resources: [packagerepositories], verbs: [patch]}
+  - apiGroups: [deckhouse.io]
+    resources: [applicationpackages, applicationpackageversions]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [deckhouse.io]
+    resources: [packagerepositories/status, applicationpackages/status, applicationpackageversions/status]
+    verbs: [update]
+  {{- end }}
+  - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
+  - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
+  # The CA of client certificates, for the inspect API. By name, so that the chart puts nothing into kube-system.
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [extension-apiserver-authentication], verbs: [get]}
+  {{- if .Values.webhook.enabled }}
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [{{ $global }}]
+    verbs: [get, list, watch, update]
+  {{- end }}
+  {{- if .Values.upgradeCRDs }}
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames:
+      - applications.deckhouse.io
+      - applicationpackages.deckhouse.io
+      - applicationpackageversions.deckhouse.io
+      - packagerepositories.deckhouse.io
+    verbs: [get, list, watch, create, patch]
+  {{- end }}
+---
+{{ include "barbless.binding" (list . $name "" "ClusterRole" $name) }}
+---
+# In the watched namespaces.
+{{- $name = print $global ":applications" }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . $name "") }}
+rules:
+  - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch, patch]}
+  - {apiGroups: [deckhouse.io], resources: [applications/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [get, list, create, patch]}
+  {{- with include "barbless.impersonated" . | fromJsonArray }}
+  - {apiGroups: [""], resources: [serviceaccounts], resourceNames: {{ toJson . }}, verbs: [impersonate]}
+  {{- end }}
+---
+{{ include "barbless.binding" (list . $name .Values.watchNamespace "ClusterRole" $name) }}
+---
+# What packages install. It can be bound to impersonated ServiceAccounts, too.
+{{- $name = print $global ":workloads" }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . $name "") }}
+rules:
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+  {{- range $group, $resources := .Values.rbac.workloads.resources }}
+  - apiGroups: [{{ eq $group "core" | ternary "" $group | quote }}]
+    resources: {{ toJson $resources }}
+    verbs: [get, list, watch, create, update, patch, delete]
+  {{- end }}
+  {{- range .Values.rbac.workloads.extraRules }}
+  - {{ toJson . }}
+  {{- end }}
+{{- if .Values.rbac.workloads.enabled }}
+{{- range .Values.rbac.workloads.namespaces | default (list .Values.watchNamespace) }}
+---
+{{ include "barbless.binding" (list $ $name . "ClusterRole" $name) }}
+{{- end }}
+{{- end }}
+{{- end }}

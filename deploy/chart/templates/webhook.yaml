@@ -1,0 +1,26 @@
+{{- if .Values.webhook.enabled }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+{{ include "barbless.metadata" (list . (include "barbless.global" .) "") }}
+webhooks:
+  - name: applications.barbless.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: {{ .Values.webhook.failurePolicy }}
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
+    # The operator writes the caBundle.
+    clientConfig:
+      service: {name: barbless, namespace: {{ .Release.Namespace | quote }}, port: 443, path: /validate/v1alpha1/applications}
+    rules:
+      - {apiGroups: [deckhouse.io], apiVersions: [v1alpha1], resources: [applications], operations: [CREATE, UPDATE], scope: Namespaced}
+    {{- with .Values.watchNamespace }}
+    namespaceSelector:
+      matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}
+    {{- end }}
+    # Finalizers can be added and removed while the webhook is unreachable.
+    matchConditions:
+      - name: not-the-operator
+        expression: request.userInfo.username != '{{ include "barbless.user" . }}'
+      - name: not-being-deleted
+        expression: request.operation == 'CREATE' || !has(oldObject.metadata.deletionTimestamp)
+{{- end }}

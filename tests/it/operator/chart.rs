@@ -1,0 +1,231 @@
+//! The operator's chart, rendered and installed by our own engine. `tests/helm-records` does the same with Helm.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use axum::extract::Request;
+use barbless_domain::configuration::Configuration;
+use barbless_template::NoLookup;
+
+use super::*;
+use crate::release::Site;
+use crate::release::chart::Chart;
+use crate::world::root;
+
+/// The chart without `crds/`: on a real control plane all tests share the definitions.
+fn chart(mut values: Value) -> Chart {
+    values["image"]["repository"] = json!("registry.example.com/barbless");
+    let (top, mut chart) = (root().join("deploy/chart"), crate::release::chart::chart());
+    let entries = ["", "templates", "files"].into_iter().flat_map(|it| std::fs::read_dir(top.join(it)).unwrap());
+    for path in entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()) {
+        chart =
+            chart.file(path.strip_prefix(&top).unwrap().to_str().unwrap(), &std::fs::read_to_string(&path).unwrap());
+    }
+    chart.values(values)
+}
+
+fn rendered(values: Value) -> Result<Vec<Value>, String> {
+    Ok(chart(values).render("barbless-system", 1, &NoLookup)?.manifests.into_iter().map(|it| it.object).collect())
+}
+
+fn own<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
+    objects.iter().find(|it| it["kind"] == kind && it["metadata"]["name"] == "barbless").expect(kind)
+}
+
+fn arguments(deployment: &Value) -> barbless::cli::Operator {
+    let given = deployment["spec"]["template"]["spec"]["containers"][0]["args"].as_array().unwrap();
+    let cli = Cli::try_parse_from(["barbless"].into_iter().chain(given.iter().map(|it| it.as_str().unwrap())));
+    let Command::Operator(args) = cli.unwrap().command else { panic!("{given:?}") };
+    barbless::cli::Operator::clone(&args)
+}
+
+#[test]
+fn the_program_understands_what_the_chart_gives_it() {
+    let all: Value = serde_saphyr::from_str(include_str!("../../deploy/all-values.yaml")).unwrap();
+    let [least, most] = [json!({}), all].map(|values| rendered(values).unwrap());
+    for objects in [&least, &most] {
+        let deployment = own(objects, "Deployment");
+        assert_eq!(deployment["metadata"]["labels"]["app.kubernetes.io/version"], env!("CARGO_PKG_VERSION"));
+        let (args, container) = (arguments(deployment), &deployment["spec"]["template"]["spec"]["containers"][0]);
+        assert_eq!(container["ports"][0]["containerPort"], args.listen.unwrap().port());
+        assert_eq!(container["ports"][1]["containerPort"], args.https.secure_listen.unwrap().port());
+        assert_eq!(own(objects, "Service")["metadata"]["name"], args.https.service_name);
+        let path = args.config.unwrap();
+        let key = path.strip_prefix(container["volumeMounts"][0]["mountPath"].as_str().unwrap()).unwrap();
+        let text = own(objects, "ConfigMap")["data"][key.to_str().unwrap()].as_str().unwrap();
+        Configuration::parse("config.yaml", text).unwrap();
+        let rules: String = objects.iter().map(|it| it["rules"].to_string()).collect();
+        assert!(!["*", "escalate", "bind"].iter().any(|word| rules.contains(word)), "{rules}");
+        assert_eq!(rules.contains(r#""resourceNames":["installer"]"#), objects == &most);
+    }
+    let alerts: Value = serde_saphyr::from_str(include_str!("../../../deploy/chart/files/alerts.yaml")).unwrap();
+    assert_eq!(own(&most, "PrometheusRule")["spec"], alerts);
+}
+
+#[test]
+fn the_schema_names_what_is_wrong() {
+    for (values, place) in [
+        (json!({"replicas": 1}), "replicas"),
+        (json!({"watchNamespace": "Shop"}), "watchNamespace"),
+        (json!({"config": {"grants": [{"asRequested": true}]}}), "packages"),
+    ] {
+        let error = rendered(values).unwrap_err();
+        assert!(error.contains(place), "{error}");
+    }
+}
+
+/// Requests that were answered with 403.
+type Forbidden = Arc<Mutex<BTreeSet<String>>>;
+
+/// The API as a ServiceAccount of the test's namespace.
+fn as_account(stage: &Stage, name: &str) -> (kube::Client, Forbidden) {
+    let (user, forbidden) = (format!("system:serviceaccount:{}:{name}", stage.api.namespace()), Forbidden::default());
+    let kept = Arc::clone(&forbidden);
+    let layer = axum::middleware::from_fn(move |mut request: Request, next: axum::middleware::Next| {
+        request.headers_mut().insert("impersonate-user", user.parse().unwrap());
+        let (asked, kept) = (format!("{} {}", request.method(), request.uri()), Arc::clone(&kept));
+        async move {
+            let answer = next.run(request).await;
+            kept.lock().unwrap().extend((answer.status() == 403).then_some(asked));
+            answer
+        }
+    });
+    (barbless::app::client_by(stage.api.router().layer(layer), stage.api.namespace()), forbidden)
+}
+
+async fn ask(client: &kube::Client, method: &str, path: &str, body: Value) -> Result<Value, String> {
+    let kind = match method {
+        "PATCH" if body.is_array() => "application/json-patch+json",
+        "PATCH" => "application/merge-patch+json",
+        _ => "application/json",
+    };
+    let request = axum::http::Request::builder().method(method).uri(path).header("content-type", kind);
+    let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
+    client.request(request.body(body).unwrap()).await.map_err(|error| error.to_string())
+}
+
+/// Asks until it is refused with this text: a real server takes a moment to enforce a new rule.
+async fn refused(client: &kube::Client, method: &str, path: &str, body: Value, text: &str) {
+    eventually(text, async || match ask(client, method, path, body.clone()).await {
+        Err(error) if error.contains(text) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await;
+}
+
+/// Plays the kubelet: the operator of the installed Deployment, with paths and ports of this machine.
+async fn start(stage: &Stage, client: kube::Client) -> Operating {
+    let mut args = arguments(&stage.object("apps/v1", "Deployment", "barbless").await);
+    std::fs::write(
+        stage.path("config.yaml"),
+        stage.config_map("barbless").await["data"]["config.yaml"].as_str().unwrap(),
+    )
+    .unwrap();
+    (args.config, args.data_dir) = (Some(stage.path("config.yaml")), Some(stage.path("data")));
+    (args.listen, args.https.secure_listen) = (None, Some(([127, 0, 0, 1], 0).into()));
+    let config = Config::new(&args, stage.api.namespace()).unwrap();
+    let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
+    let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
+    let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
+    Operating { shared, shutdown, task }
+}
+
+/// Plays the Service: the webhook's path, at the port of the operator.
+async fn route_webhook(admin: &kube::Client, operator: &Operating) {
+    let https = &operator.shared.config.https;
+    let name = https.webhook_configuration.as_ref().unwrap();
+    let path = format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}");
+    let live = ask(admin, "GET", &path, Value::Null).await.unwrap();
+    let called = live["webhooks"][0]["clientConfig"]["service"]["path"].as_str().unwrap();
+    let url = format!("https://{}{called}", https.secure_listen.unwrap());
+    let patch = json!([{"op": "remove", "path": "/webhooks/0/clientConfig/service"},
+        {"op": "add", "path": "/webhooks/0/clientConfig/url", "value": url}]);
+    ask(admin, "PATCH", &path, patch).await.unwrap();
+}
+
+/// On a development cluster the operator has all namespaces; on the shared control plane it has one.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
+    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
+    let (admin, namespace) = (stage.api.client(), stage.api.namespace());
+    let here = format!("/api/v1/namespaces/{namespace}");
+    let web = crate::release::chart::deployment("web").0.to_string();
+    stage.publish(&witnessed("shop", "1.0.0", "").with("templates/web.yaml", &web));
+    stage.publish(&witnessed("shop", "2.0.0", ""));
+    let values = json!({
+        "watchNamespace": if stage.api.is_real() { namespace } else { "" },
+        "config": {"grants": [{"packages": ["shop"], "asRequested": true}]},
+        "webhook": {"timeoutSeconds": 30},
+        // The controllers of the tests' control plane are administrators.
+        "protection": {"enabled": true, "exemptGroups": ["system:masters", "system:serviceaccounts:kube-system"]},
+        "extraArgs": [format!("--packages={}", stage.path("packages").display()), "--lease-duration=10m", "--retry-first=1s"],
+    });
+    // A real server admits the Pods that the installation waits for only if they are restricted.
+    let enforce = |level: &str| json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": level}}});
+    ask(&admin, "PATCH", &here, enforce("restricted")).await.unwrap();
+    let site = Site::on(stage.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
+    site.install(&chart(values)).await.unwrap();
+    ask(&admin, "PATCH", &here, enforce("privileged")).await.unwrap();
+    for role in ["edit", "workloads"] {
+        let binding = json!({"metadata": {"name": role}, "subjects": [{"kind": "ServiceAccount", "name": "user", "namespace": namespace}],
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": format!("barbless.{namespace}:{role}")}});
+        stage.send("POST", "apis/rbac.authorization.k8s.io/v1", "rolebindings", &binding).await.unwrap();
+    }
+    let ((client, forbidden), (user, _)) = (as_account(&stage, "barbless"), as_account(&stage, "user"));
+    let operator = start(&stage, client.clone()).await;
+    route_webhook(&admin, &operator).await;
+
+    let applications = format!("/apis/deckhouse.io/v1alpha1/namespaces/{namespace}/applications");
+    let application = |settings: Value| {
+        json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "a"},
+            "spec": {"packageName": "shop", "packageVersion": "1.0.0", "settings": settings}})
+    };
+    refused(
+        &user,
+        "POST",
+        &format!("{applications}?dryRun=All"),
+        application(json!({"word": 7})),
+        "denied the request",
+    )
+    .await;
+    eventually("admission", async || ask(&user, "POST", &applications, application(json!({}))).await).await;
+    stage.ready("a").await;
+
+    let (config, protected) = (format!("{here}/configmaps/a-config?dryRun=All"), "an Application manages this object");
+    let edit = json!({"data": {"word": "mine"}});
+    let relabel = |key: &str, value: Value| json!({"metadata": {"labels": {key: value}}});
+    let maintenance = "maintenance.deckhouse.io/no-resource-reconciliation";
+    for patch in [edit.clone(), relabel("heritage", Value::Null), relabel(maintenance, json!(""))] {
+        refused(&user, "PATCH", &config, patch, protected).await;
+    }
+    refused(&user, "DELETE", &config, Value::Null, protected).await;
+    stage.change("a", json!({"maintenance": "NoResourceReconciliation"})).await;
+    eventually("the end of the protection", async || ask(&user, "PATCH", &config, edit.clone()).await).await;
+
+    let upgrade = json!({"spec": {"maintenance": null, "packageVersion": "2.0.0"}});
+    eventually("admission", async || ask(&user, "PATCH", &format!("{applications}/a"), upgrade.clone()).await).await;
+    stage.shows("a", "version", json!("2.0.0")).await;
+    stage.ready("a").await;
+    if !stage.api.is_real() {
+        a_repository_is_scanned(&admin).await;
+    }
+    stage.delete("a").await;
+    assert_eq!(stage.config_map("d8a-a-orphan").await, Value::Null);
+    operator.stop().await;
+    assert_eq!(*forbidden.lock().unwrap(), BTreeSet::new());
+    refused(&client, "GET", "/api/v1/nodes", Value::Null, "forbidden").await;
+    site.uninstall().await.unwrap();
+}
+
+/// Nothing listens there, but the operator has to say so.
+async fn a_repository_is_scanned(admin: &kube::Client) {
+    let path = "/apis/deckhouse.io/v1alpha1/packagerepositories";
+    let repository = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "PackageRepository", "metadata": {"name": "none"},
+        "spec": {"registry": {"repo": "127.0.0.1:1/packages"}}});
+    ask(admin, "POST", path, repository).await.unwrap();
+    eventually("the scan", async || {
+        let live = ask(admin, "GET", &format!("{path}/none"), Value::Null).await?;
+        if live["status"]["conditions"].is_array() { Ok(()) } else { Err(live.to_string()) }
+    })
+    .await;
+}
