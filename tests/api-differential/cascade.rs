@@ -7,6 +7,7 @@
 //!   owner before it knows the dependents.
 //! * An object that owns others blocks the deletion of its own owner. Otherwise it is deleted in the foreground or in the
 //!   background, depending on whether that owner is still there.
+//! * So does an object whose owner has a finalizer. Otherwise it survives if the owner stops waiting before it is looked at.
 
 use std::time::{Duration, Instant};
 
@@ -71,6 +72,7 @@ pub(crate) async fn play(seed: u64, episode: u64, clients: &(Client, Client)) ->
 /// Metadata of the keeper and of `n0`, `n1`, …, owners first.
 fn tree(rng: &Draw, kind: Kind) -> Vec<Value> {
     let parents: Vec<_> = (0..rng.usize(4..8)).map(|node| (node > 0).then(|| rng.usize(0..node))).collect();
+    let held: Vec<_> = parents.iter().map(|_| rng.chance(30)).collect();
     let reference = |name: &str, blocks: bool| {
         json!({"apiVersion": kind.api_version, "kind": kind.kind, "name": name,
             "uid": format!("$uid:{}/{name}", kind.resource), "blockOwnerDeletion": blocks})
@@ -78,12 +80,12 @@ fn tree(rng: &Draw, kind: Kind) -> Vec<Value> {
     let nodes = parents.iter().enumerate().map(|(node, parent)| {
         let mut metadata = json!({"name": format!("n{node}"), "labels": {"tree": "yes"}});
         if let Some(parent) = parent {
-            let blocks = parents.contains(&Some(node)) || rng.chance(60);
+            let blocks = parents.contains(&Some(node)) || held[*parent] || rng.chance(50);
             let mut owners = vec![reference(&format!("n{parent}"), blocks)];
             owners.extend(rng.chance(15).then(|| reference(KEEPER, false)));
             metadata["ownerReferences"] = json!(owners);
         }
-        if rng.chance(30) {
+        if held[node] {
             metadata["finalizers"] = json!([HOLD]);
         }
         metadata

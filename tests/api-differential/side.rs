@@ -236,7 +236,8 @@ impl Side {
                         "managedFields" => self.managed(value),
                         _ => self.plain(value, key),
                     };
-                    out.insert(key.clone(), plain);
+                    // Fields of owner references are named by uid.
+                    out.insert(if key.starts_with("k:{\"uid\"") { self.called_so(key) } else { key.clone() }, plain);
                 }
                 Value::Object(out)
             }

@@ -189,5 +189,9 @@ fn await_dependents(context: &Context, stored: &Stored) -> Result<Next, ApiError
         // The dependents have items of their own, and each that goes brings this item back.
         return Ok(Next::Done);
     }
+    // Those that do not block are deleted, too. Later they would find an owner that another finalizer keeps, and stay.
+    for (_, dependent) in dependents.iter().filter(|(_, dependent)| !is_terminating(&dependent.value)) {
+        judge(context, dependent, list(&dependent.value, &["metadata", "ownerReferences"]))?;
+    }
     drop_finalizer(context, stored, FOREGROUND)
 }

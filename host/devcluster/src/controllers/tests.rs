@@ -416,3 +416,17 @@ async fn a_deployment_that_does_not_progress_says_so_and_recreate_stops_first() 
 
 mod controlled;
 mod runs;
+
+#[tokio::test(start_paused = true)]
+async fn a_dependent_that_does_not_block_goes_although_a_finalizer_keeps_its_owner() {
+    let (_cluster, client) = cluster().await;
+    let map = |metadata: Value| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    let owner = create(&client, map(json!({"name": "owner", "finalizers": ["example.com/hold"]}))).await;
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner.uid()}]);
+    create(&client, map(json!({"name": "dependent", "ownerReferences": owners}))).await;
+    // The paused clock moves only when the controllers have nothing left to do.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let maps = api(&client, "v1", "ConfigMap");
+    maps.delete("owner", &DeleteParams::foreground()).await.unwrap();
+    eventually(&maps, "dependent", "gone", Value::is_null).await;
+}
