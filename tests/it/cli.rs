@@ -118,8 +118,8 @@ fn crds_are_printed_as_yaml_documents() {
     let output = barbless(&["crds"]);
     assert_eq!(output.status.code(), Some(0));
     assert!(text(&output.stdout).contains("applications.deckhouse.io"));
-    let kept = std::fs::read_to_string(root().join("deploy/crds.yaml")).unwrap();
-    assert_eq!(text(&output.stdout), kept, "write it again: barbless crds > deploy/crds.yaml");
+    let kept = std::fs::read_to_string(root().join("deploy/chart/crds/crds.yaml")).unwrap();
+    assert_eq!(text(&output.stdout), kept, "write it again: barbless crds > deploy/chart/crds/crds.yaml");
 }
 
 #[test]

@@ -58,13 +58,21 @@ spec:
                 type: string
               packageName:
                 description: Name of the package.
+                maxLength: 253
+                minLength: 1
                 type: string
               packageRepositoryName:
-                description: Repository that has the package.
+                description: >-
+                  Repository that has the package; `local`, the folders of the operator, if
+                  absent.
+                maxLength: 253
+                minLength: 1
                 nullable: true
                 type: string
               packageVersion:
-                description: Version of the package.
+                description: Version of the package, with or without a leading `v`.
+                maxLength: 128
+                minLength: 1
                 type: string
               releaseChannel:
                 description: Channel that the version was taken from; for information.
@@ -192,6 +200,13 @@ spec:
             - packageName
             - packageVersion
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .packageName
+              message: "the field is immutable: make another Application"
+              rule: self.packageName == oldSelf.packageName
+            - fieldPath: .packageRepositoryName
+              message: "the field is immutable: change the PackageRepository, or make another Application"
+              rule: "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')"
           status:
             description: What has become of an application.
             nullable: true
@@ -248,6 +263,32 @@ spec:
                 description: How far a deletion has come; another process goes on there.
                 nullable: true
                 type: string
+              health:
+                description: "Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
+                properties:
+                  counts:
+                    additionalProperties:
+                      minimum: 0.0
+                      type: integer
+                    type: object
+                  message:
+                    type: string
+                  resources:
+                    items:
+                      properties:
+                        check:
+                          type: string
+                        message:
+                          type: string
+                        resource:
+                          type: string
+                        status:
+                          type: string
+                      type: object
+                    type: array
+                  status:
+                    type: string
+                type: object
               lastAppliedConfiguration:
                 description: The effective settings of what is applied.
                 type: object
@@ -257,6 +298,35 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              recentRuns:
+                description: The last runs of hooks when the status changed last, the oldest first.
+                items:
+                  description: One run of a hook.
+                  properties:
+                    binding:
+                      description: Why it ran.
+                      type: string
+                    hook:
+                      description: The hook.
+                      type: string
+                    id:
+                      description: Its number, for `barbless runs` and `barbless logs`.
+                      format: int64
+                      type: integer
+                    result:
+                      description: "`Succeeded`, or the reason of its failure."
+                      type: string
+                    startTime:
+                      description: When it began, RFC 3339.
+                      type: string
+                  required:
+                  - binding
+                  - hook
+                  - id
+                  - result
+                  - startTime
+                  type: object
+                type: array
               summary:
                 description: In words.
                 nullable: true
@@ -274,6 +344,10 @@ spec:
                     description: What to do.
                     type: string
                 type: object
+              suspensionStep:
+                description: How far a suspension has come that has not ended; another process goes on there.
+                nullable: true
+                type: string
               tracking:
                 description: How the last apply, rollback or removal goes on, or ended.
                 properties:
@@ -365,6 +439,13 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              releaseChannels:
+                additionalProperties:
+                  additionalProperties:
+                    type: string
+                  type: object
+                description: Versions by repository and release channel.
+                type: object
             type: object
         title: ApplicationPackage
         type: object
@@ -454,6 +535,22 @@ spec:
             description: What is known about a version of a package.
             nullable: true
             properties:
+              bundle:
+                description: Where the metadata was read.
+                nullable: true
+                properties:
+                  digest:
+                    description: >-
+                      Digest of its manifest in the registry. This is what is installed, wherever the
+                      tag moves.
+                    nullable: true
+                    type: string
+                  repository:
+                    description: Address of its registry, or `local`.
+                    type: string
+                required:
+                - repository
+                type: object
               conditions:
                 description: In detail.
                 items:
@@ -603,6 +700,13 @@ spec:
                     - HTTPS
                     nullable: true
                     type: string
+                  shareCredentialsWith:
+                    description: >-
+                      Namespaces in which templates get the credentials, for image pull secrets; `*`
+                      matches any text.
+                    items:
+                      type: string
+                    type: array
                 required:
                 - repo
                 type: object
@@ -657,6 +761,11 @@ spec:
               message:
                 description: For users.
                 type: string
+              observedGeneration:
+                description: Generation that was scanned last.
+                format: int64
+                nullable: true
+                type: integer
               packages:
                 description: Packages that it has.
                 items:
@@ -665,6 +774,11 @@ spec:
                     name:
                       description: Its name.
                       type: string
+                    releaseChannels:
+                      additionalProperties:
+                        type: string
+                      description: Versions by release channel.
+                      type: object
                     type:
                       default: ""
                       description: Its type.
@@ -679,7 +793,7 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: What is being done.
+                description: "`Active`, or `Error` if the registry could not be listed."
                 type: string
               syncTime:
                 description: When it was looked through last, RFC 3339.
@@ -689,6 +803,11 @@ spec:
         - spec
         title: PackageRepository
         type: object
+        x-kubernetes-validations:
+        - message: the name 'local' stands for the folders of the operator
+          rule: self.metadata.name != 'local'
+        - message: "the name is a label value: 63 characters at most"
+          rule: self.metadata.name.size() <= 63
     served: true
     storage: true
     subresources:
