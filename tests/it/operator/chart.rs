@@ -121,6 +121,8 @@ async fn start(stage: &Stage, client: kube::Client) -> Operating {
         stage.config_map("barbless").await["data"]["config.yaml"].as_str().unwrap(),
     )
     .unwrap();
+    // In the program the sandbox makes it, with its cache.
+    std::fs::create_dir(stage.path("data")).unwrap();
     (args.config, args.data_dir) = (Some(stage.path("config.yaml")), Some(stage.path("data")));
     (args.listen, args.https.secure_listen) = (None, Some(([127, 0, 0, 1], 0).into()));
     let config = Config::new(&args, stage.api.namespace()).unwrap();
