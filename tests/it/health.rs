@@ -44,7 +44,7 @@ async fn the_status_follows_a_script_and_its_failure_blocks_nothing() {
     let script = "assert(obj.data.state ~= 'Error', 'broken') return {status = obj.data.state or 'Healthy', message = obj.data.note}";
     let config = json!({"resource.customizations.health.ConfigMap": script}).to_string();
     let config = format!("--health-config={}", write(stage.folder.path(), "argocd-cm.yaml", &config));
-    let _operator = stage.operator(&[&config, PATIENT]).await;
+    let operator = stage.operator(&[&config, PATIENT]).await;
     stage.install("web", "site", json!({})).await;
     stage.ready("web").await;
     let patch = async |patch: Value| stage.send("PATCH", "api/v1", "configmaps/web-config", &patch).await.unwrap();
@@ -60,6 +60,11 @@ async fn the_status_follows_a_script_and_its_failure_blocks_nothing() {
         assert_eq!([condition(&application, "Scaled"), condition(&application, "Ready")], [scaled; 2]);
         assert_eq!(application["status"]["summary"]["message"], format!("{cause}: {note}"));
         assert_eq!(application["status"]["health"]["counts"], json!({state: 1}));
+    }
+    let metrics = operator.shared.services.metrics.host_text().unwrap();
+    for name in ["barbless_application_health", "barbless_application_resources"] {
+        let series = format!("{name}{{application=\"{}\",status=\"Degraded\"}} 1", stage.id("web"));
+        assert!(metrics.contains(&series), "{metrics}");
     }
 
     let _served = stage.serve(stage.api.router()).await;

@@ -208,7 +208,10 @@ impl Judge<'_> {
     }
 
     async fn assess(&self, resource: &mut Resource, object: Arc<Value>) {
-        let assessed = self.context.services.health.assess(&object, self.components).await;
+        let (services, begun) = (&self.context.services, Instant::now());
+        let assessed = services.health.assess(&object, self.components).await;
+        let status = assessed.member.health().map_or("None", |health| health.status.as_str());
+        services.metrics.process().health_checked(status, begun.elapsed());
         resource.kept = assessed.is_transient.then_some(object);
         resource.live = Some(assessed);
     }

@@ -26,6 +26,8 @@ use crate::telemetry::{self, SPANS};
 const RECONCILE_SECONDS: [f64; 13] = [0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 900.0, 1800.0];
 /// Upper bounds for requests, in seconds.
 const REQUEST_SECONDS: [f64; 12] = [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
+/// Upper bounds for health checks, in seconds.
+const HEALTH_SECONDS: [f64; 6] = [0.0001, 0.001, 0.01, 0.1, 1.0, 10.0];
 /// The unit of times in `/proc` on all architectures that the sandbox runs on.
 const TICKS_PER_SECOND: f64 = 100.0;
 
@@ -39,6 +41,7 @@ pub struct Process {
     errors: Counter,
     reconcile_seconds: Histogram,
     active: Gauge,
+    health_seconds: Family<Labels<1>, Histogram>,
     requests: Family<Labels<2>, Counter>,
     request_seconds: Family<Labels<1>, Histogram>,
 }
@@ -51,6 +54,7 @@ impl Default for Process {
             errors: Counter::default(),
             reconcile_seconds: Histogram::new(RECONCILE_SECONDS),
             active: Gauge::default(),
+            health_seconds: Family::new_with_constructor(|| Histogram::new(HEALTH_SECONDS)),
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(|| Histogram::new(REQUEST_SECONDS)),
         };
@@ -63,6 +67,8 @@ impl Default for Process {
         registry.register("rest_client_requests", "Requests to the API server", all.requests.clone());
         let help = "Time until the API server begins to answer";
         registry.register("rest_client_request_duration_seconds", help, all.request_seconds.clone());
+        let help = "Duration of health checks by their result, waiting included";
+        registry.register("barbless_health_check_duration_seconds", help, all.health_seconds.clone());
         let controller = registry
             .sub_registry_with_prefix("controller_runtime")
             .sub_registry_with_label(("controller".into(), "application".into()));
@@ -114,6 +120,11 @@ impl Process {
             }
         });
         kube::Client::new(service, client.default_namespace())
+    }
+
+    /// An object was judged.
+    pub(crate) fn health_checked(&self, status: &str, took: Duration) {
+        self.health_seconds.get_or_create(&[("status", status.to_owned())]).observe(took.as_secs_f64());
     }
 
     /// A reconciliation begins.

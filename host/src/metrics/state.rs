@@ -15,6 +15,8 @@ type Series = (Vec<(&'static str, String)>, f64);
 
 const INFO: Gauge = ("barbless_application_info", "Applications by version of the package in force and state");
 const CONDITION: Gauge = ("barbless_application_condition", "Conditions of applications, each with its present status");
+const HEALTH: Gauge = ("barbless_application_health", "Applications by health status");
+const RESOURCES: Gauge = ("barbless_application_resources", "Resources of an application by health status");
 /// Deckhouse's name and labels, so that its alert works unchanged.
 const MAINTENANCE: Gauge = ("deckhouse_application_maintenance", "Applications in maintenance mode");
 const LENGTH: Gauge =
@@ -33,6 +35,12 @@ impl Gauges {
         self.add(INFO, &[application, ("version", version), ("state", &status.summary.state)], 1.0);
         for condition in status.published_conditions() {
             self.add(CONDITION, &[application, ("type", &condition.kind), ("status", &condition.status)], 1.0);
+        }
+        if let Some(health) = &status.health {
+            self.add(HEALTH, &[application, ("status", &health.status)], 1.0);
+            for (status, count) in &health.counts {
+                self.add(RESOURCES, &[application, ("status", status)], (*count).into());
+            }
         }
         if app.desired().is_some_and(|it| it.maintenance && !it.deleting) && status.summary.state != "Suspended" {
             let id = app.id();
