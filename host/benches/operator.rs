@@ -132,7 +132,7 @@ async fn measure(count: usize, idle: Duration, component: &[u8]) {
             "--config=config",
             "--packages=packages",
             "--data-dir=data",
-            "--log-level=warn",
+            "--log-level=warn,kube_client=error",
         ])
         .current_dir(folder.path())
         .kill_on_drop(true)

@@ -63,6 +63,7 @@ pub struct Handle {
     state: State,
     objects: Arc<AtomicUsize>,
     stop: CancellationToken,
+    drain: CancellationToken,
     /// Cancelled when no effect is under way and nobody writes its status any more.
     told: CancellationToken,
 }
@@ -71,6 +72,11 @@ impl Handle {
     /// Ends the loop, its watches and its schedules; the application stays as it is, for another process to go on with.
     pub fn stop(&self) {
         self.stop.cancel();
+    }
+
+    /// The same, but delete hooks that have begun end first, and that is written down: another process does not repeat them.
+    pub fn drain(&self) {
+        self.drain.cancel();
     }
 
     /// Waits until the loop and its effects have ended and its last status is written, or cannot be.
@@ -143,7 +149,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
         writing.await;
         drop(writer);
     });
-    let stop = CancellationToken::new();
+    let (stop, drain) = (CancellationToken::new(), CancellationToken::new());
     let inspected = Arc::downgrade(&context);
     let driver = Driver {
         spans: spans::Spans::new(context.instance.id.clone(), context.services.metrics.clone()),
@@ -153,12 +159,13 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
         status,
         flying: BTreeMap::new(),
         stop: stop.clone(),
+        drain: drain.clone(),
         clock: LoopClock::start(),
         busy,
         _exported: exported,
     };
     tokio::spawn(driver.run());
-    Handle { context: inspected, events, state: shown, objects, stop, told }
+    Handle { context: inspected, events, state: shown, objects, stop, drain, told }
 }
 
 /// What performers of effects work with.
@@ -183,6 +190,7 @@ struct Driver {
     status: watch::Sender<Option<Status>>,
     flying: BTreeMap<Ticket, Stop>,
     stop: CancellationToken,
+    drain: CancellationToken,
     clock: LoopClock,
     spans: spans::Spans,
     /// Held by everything that [`Handle::ended`] waits for.
@@ -246,6 +254,7 @@ impl Driver {
                     None => break,
                 },
                 () = self.stop.cancelled() => break,
+                () = self.drain.cancelled(), if !self.state.read(App::would_repeat_hooks) => break,
                 () = tokio::time::sleep(pause) => Event::Tick,
             };
             match &mut event {
@@ -283,11 +292,12 @@ impl Driver {
     /// Keeps what performers of effects need to know of the object.
     async fn remember(&self, desired: &Desired) {
         self.context.instance.data().wanted = desired.settings.clone();
+        self.context.instance.data().deleting = desired.deleting;
         self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
         // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
         // yet, so nobody else holds the lock.
         let is_first = self.state.read(|app| app.desired().is_none());
-        if is_first && desired.deletion_step.is_some() {
+        if is_first && desired.deleting {
             *self.context.instance.deletion_step.lock().await = desired.deletion_step;
         }
     }

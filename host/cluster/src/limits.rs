@@ -49,7 +49,7 @@ pub(crate) const PARALLEL: usize = 8;
 /// Requests of all applications that are sent at once. Each takes a connection, and an API server has a few hundred seats.
 pub(crate) const IN_FLIGHT: usize = 32;
 /// How long a request counts among those: one that hangs must not keep the requests of other applications back.
-pub(crate) const IN_FLIGHT_COUNTS: Duration = Duration::from_millis(500);
+pub(crate) const IN_FLIGHT_COUNTS: Duration = Duration::from_secs(1);
 /// How long requests that are under way may take to end once an operation is given up.
 pub(crate) const DRAIN: Duration = Duration::from_secs(3);
 /// How long the deletions after a failure may take, all of them.

@@ -204,6 +204,19 @@ impl App {
         self.lifecycle.is_empty() && self.hooks.values().all(Queue::is_empty)
     }
 
+    /// Whether delete hooks are running, or have run and the next step is being written down. A process that can choose
+    /// does not end now, for the next one would run them again.
+    #[must_use]
+    pub fn would_repeat_hooks(&self) -> bool {
+        use DeletionStep::{AfterHooks, BeforeHooks, StopHooks, Uninstall};
+        self.lifecycle.head().filter(|head| head.running.is_some()).is_some_and(|head| match head.task {
+            Task::Remove { step: BeforeHooks | AfterHooks, at: RemoveAt::Act(_) }
+            | Task::Remove { step: Uninstall | StopHooks, at: RemoveAt::Persist } => true,
+            Task::Disable(at) => at != DisableAt::Bindings && matches!(self.suspension, Some(BeforeHooks | AfterHooks)),
+            _ => false,
+        })
+    }
+
     /// What users see.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -378,11 +391,14 @@ impl App {
     }
 
     fn requirements(&mut self, unmet: Vec<String>, now: Time, out: &mut Vec<Effect>) {
-        let before = self.unmet.replace(unmet);
-        // Until the first answer of its own task the update is not there yet.
+        // An update asks by itself; its new version may be waiting for just this change.
         if self.loaded.is_none() || self.removing || self.updating() {
+            if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Load { .. })) {
+                self.lifecycle.hurry();
+            }
             return;
         }
+        let before = self.unmet.replace(unmet);
         let was_met = before.is_some_and(|before| before.is_empty());
         match (was_met, self.unmet().is_empty()) {
             (true, false) => self.suspend(now, out),

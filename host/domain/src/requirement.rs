@@ -383,13 +383,10 @@ pub struct Platform {
 }
 
 impl Platform {
-    /// The platform as the requirements of a package see it: the other installed packages count as modules, unless there
-    /// is a module of their name.
+    /// The platform as the requirements of a package see it: no package meets its own.
     #[must_use]
     pub fn seen_by(mut self, package: &str) -> Self {
-        for (name, version) in self.applications.iter().filter(|(name, _)| *name != package) {
-            self.modules.entry(name.clone()).or_insert_with(|| version.clone());
-        }
+        self.applications.remove(package);
         self
     }
 
@@ -492,7 +489,9 @@ fn release(version: &Version) -> Version {
 impl ModuleRequirements {
     fn unmet(&self, platform: &Platform, unmet: &mut Vec<Unmet>) {
         let Self { mandatory, conditional, any_of, none_of } = self;
-        let found = |name: &str| match platform.modules.get(name) {
+        // An application can meet a requirement and cannot break one: installing it must uninstall no other.
+        let provided = |name: &str| platform.modules.get(name).or_else(|| platform.applications.get(name));
+        let found = |name: &str| match provided(name) {
             Some(version) => version.to_string(),
             None => "not enabled".to_owned(),
         };
@@ -501,7 +500,7 @@ impl ModuleRequirements {
             None => "enabled".to_owned(),
         };
         for requirement in mandatory {
-            let version = platform.modules.get(&requirement.name);
+            let version = provided(&requirement.name);
             if !version.is_some_and(|version| requirement.matches(version)) {
                 let reason = if version.is_some() { "ModuleVersionUnmet" } else { "ModuleNotEnabled" };
                 unmet.push(Unmet {
@@ -527,7 +526,8 @@ impl ModuleRequirements {
             platform.modules.get(&requirement.name).is_some_and(|version| requirement.matches(version))
         };
         for group in any_of {
-            if !group.modules.iter().any(|requirement| holds(&requirement)) {
+            if !group.modules.iter().any(|member| provided(&member.name).is_some_and(|version| member.matches(version)))
+            {
                 unmet.push(Unmet {
                     reason: "AnyOfUnmet".to_owned(),
                     subject: format!("anyOf group {}", group.name),

@@ -108,6 +108,8 @@ pub struct Facts {
     /// None until the objects were observed.
     pub(crate) health: Option<Arc<ApplicationHealth>>,
     pub(crate) installed: bool,
+    /// It was installed for this very object, and not only found.
+    pub(crate) served: bool,
     /// Another version was installed in place of an earlier one.
     pub(crate) updated: bool,
     pub(crate) suspended: bool,
@@ -140,6 +142,7 @@ impl Default for Facts {
             manifests: Condition::Unknown,
             health: None,
             installed: false,
+            served: false,
             updated: false,
             suspended: false,
             maintained: false,
@@ -167,6 +170,7 @@ impl Facts {
         self.installed = recorded.version.is_some();
         self.suspended = self.installed && !recorded.installed;
         self.updated = recorded.updated;
+        self.served = recorded.version.is_some();
     }
 
     /// Objects are being applied, or a hook is in trouble.
@@ -225,6 +229,7 @@ impl Facts {
         }
         self.maintained = maintenance;
         self.reconciled = self.generation;
+        self.served = true;
         self.suspended = false;
         self.installed = true;
     }

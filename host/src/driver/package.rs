@@ -23,6 +23,8 @@ use crate::notice::Notice;
 
 /// Pause after the API server did not answer while a package was loaded, in milliseconds.
 const RETRY_MS: u64 = 5_000;
+/// Pause before a version whose requirements are not met is looked at again, unless the platform changes before.
+const UNMET_RETRY_MS: u64 = 60_000;
 
 /// Fetches the bundle of a version.
 pub(super) async fn deploy(context: &Context, version: &str) -> Result<(), Failure> {
@@ -75,6 +77,13 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         .await
         .map_err(|error| Failure { retry_after_ms: Some(RETRY_MS), ..cluster_failure(error) })?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
+    // Taking such a version into use would suspend the application, and so uninstall the version that works.
+    let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().deleting;
+    if upgrades && let unmet @ [_, ..] = unmet_by(context, &loaded).as_slice() {
+        let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
+        let hint = "the installed version stays until the requirements of the new one are met";
+        return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) });
+    }
     // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
     let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
     loaded.deployed_settings = comparable.map(|record| record.settings.clone());
@@ -239,7 +248,10 @@ fn values_of(
 
 /// One line for each requirement of the package in force that is not met.
 pub(super) fn unmet_requirements(context: &Context) -> Vec<String> {
-    let Ok(package) = context.instance.current() else { return Vec::new() };
+    context.instance.current().map(|package| unmet_by(context, &package)).unwrap_or_default()
+}
+
+fn unmet_by(context: &Context, package: &LoadedPackage) -> Vec<String> {
     let platform = context.services.platform.borrow().clone().seen_by(&package.package.manifest.name);
     package.package.manifest.requirements.unmet(&platform).iter().map(ToString::to_string).collect()
 }

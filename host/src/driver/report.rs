@@ -69,7 +69,7 @@ async fn newest(
 ) -> Option<Status> {
     loop {
         let status = statuses.borrow_and_update().clone()?;
-        let Some((_, until)) = last.filter(|(last, _)| status.same_but_for_tracking(last)) else { return Some(status) };
+        let Some((_, until)) = last.filter(|(last, _)| status.is_progress_from(last)) else { return Some(status) };
         tokio::select! {
             changed = statuses.changed() => if changed.is_err() {
                 // The loop of the application has ended; this is its last word.
@@ -141,6 +141,9 @@ mod tests {
         let id = ApplicationId::new("demo", "web").unwrap();
         let mut status = App::new(id).status();
         summary.clone_into(&mut status.summary.message);
+        if summary == "failed" {
+            status.activity = barbless_domain::status::Activity::Stalled("ManifestsApplyFailed".to_owned());
+        }
         status.tracking = Some(Arc::new(Tracking { completed, remaining: 9, operations: Vec::new() }));
         status
     }

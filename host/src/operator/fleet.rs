@@ -47,6 +47,10 @@ pub struct Fleet {
     configuration: watch::Sender<Configuration>,
     /// Cancelled when the first list is complete.
     synced: CancellationToken,
+    /// Cancelled when this process begins to lead.
+    leading: CancellationToken,
+    /// Cancelled when a list is complete that began after that.
+    fresh: CancellationToken,
     /// There may be a member without a supervisor.
     arrivals: Notify,
 }
@@ -81,8 +85,8 @@ impl Namespace {
 
 impl Fleet {
     pub(super) fn new(configuration: Configuration) -> Self {
-        let (namespaces, synced, arrivals) = Default::default();
-        Self { namespaces, configuration: watch::Sender::new(configuration), synced, arrivals }
+        let (namespaces, synced, leading, fresh, arrivals) = Default::default();
+        Self { namespaces, configuration: watch::Sender::new(configuration), synced, leading, fresh, arrivals }
     }
 
     /// The loop of an application; only the leader has any.
@@ -202,6 +206,13 @@ fn forget_if_gone(namespaces: &mut BTreeMap<String, Namespace>, (namespace, name
 /// Keeps the fleet up to date. Never ends.
 pub(super) async fn watch_applications(shared: Arc<Shared>) {
     let fleet = &shared.fleet;
+    fleet.leading.run_until_cancelled(follow(&shared, &fleet.synced)).await;
+    // The watch of a standby may be behind, and a provider that it has not seen would suspend its dependents.
+    follow(&shared, &fleet.fresh).await;
+}
+
+async fn follow(shared: &Shared, listed: &CancellationToken) {
+    let fleet = &shared.fleet;
     let valid = |mut seen: SeenApplication| {
         // It is the largest part of the object, and only written by us.
         if let Some(status) = &mut Arc::make_mut(&mut seen.application).status {
@@ -218,7 +229,7 @@ pub(super) async fn watch_applications(shared: Arc<Shared>) {
                     fleet.keys().into_iter().map(|key| (key, Sighting::Gone)).collect();
                 all.extend(applications.into_iter().map(valid).chain(malformed.into_iter().map(bad)));
                 fleet.note(all);
-                fleet.synced.cancel();
+                listed.cancel();
             }
             ApplicationEvent::Applied(seen) => fleet.note([valid(*seen)]),
             ApplicationEvent::Malformed(malformed) => fleet.note([bad(malformed)]),
@@ -233,6 +244,12 @@ pub(super) async fn watch_applications(shared: Arc<Shared>) {
 /// Gives each application a supervisor until it is told to stop; ends when they have.
 pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
+    fleet.leading.cancel();
+    stop.run_until_cancelled(Box::pin(async {
+        fleet.fresh.cancelled().await;
+        super::surroundings::refresh_version(shared, &mut 0).await;
+    }))
+    .await;
     shared.services.runs.retire_all_but(&fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect());
     let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
     while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {

@@ -19,9 +19,12 @@ use crate::driver::instance::Grants;
 use crate::driver::{self, Handle, Instance, Services};
 
 /// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
-pub(super) const STARTING: usize = 32;
-/// How long an application counts among those: one that is slow gives way.
-const STARTING_COUNTS: Duration = Duration::from_secs(2);
+pub(super) const STARTING: usize = 16;
+/// How long an application counts among those without making a step: one that waits or hangs gives way. One that is only slow
+/// does not, so an API server that is overloaded is not given more to do.
+const STANDSTILL: Duration = Duration::from_secs(2);
+/// How long it counts at most, whatever its hooks keep doing.
+const STARTING_MAX: Duration = Duration::from_secs(20);
 /// Pause before what failed here is tried again.
 const PAUSE: Duration = Duration::from_secs(5);
 
@@ -42,7 +45,11 @@ impl Supervisor {
         let (id, handle) = (seen.id.clone(), self.start(&seen, trust.clone(), turn));
         self.shared.fleet.set_handle(&id, Some(handle.clone()));
         stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, &trust))).await;
-        handle.stop();
+        if stop.is_cancelled() {
+            handle.drain();
+        } else {
+            handle.stop();
+        }
         handle.ended().await;
         self.shared.fleet.set_handle(&id, None);
     }
@@ -107,8 +114,12 @@ impl Supervisor {
         tokio::spawn(async move {
             let rests =
                 |app: &App| app.desired().is_some() && app.lifecycle().head().is_none_or(|head| head.failure.is_some());
-            starting.wait_for(rests).await;
-            drop(turn);
+            starting
+                .wait_for(|app| {
+                    turn.steps.send_replace(());
+                    rests(app)
+                })
+                .await;
         });
         handle
     }
@@ -163,18 +174,19 @@ impl Supervisor {
     }
 }
 
-/// A place among the applications that are starting. It is given up when this is dropped, or after [`STARTING_COUNTS`].
+/// A place among the applications that are starting. It is given up when this is dropped, or when no more steps are told.
 struct Turn {
-    _timer: tokio_util::task::AbortOnDropHandle<()>,
+    steps: watch::Sender<()>,
 }
 
 impl Turn {
     fn of(permit: OwnedSemaphorePermit) -> Self {
-        let timer = tokio::spawn(async move {
-            tokio::time::sleep(STARTING_COUNTS).await;
+        let (steps, mut told) = watch::channel(());
+        tokio::spawn(tokio::time::timeout(STARTING_MAX, async move {
+            while let Ok(Ok(())) = tokio::time::timeout(STANDSTILL, told.changed()).await {}
             drop(permit);
-        });
-        Self { _timer: tokio_util::task::AbortOnDropHandle::new(timer) }
+        }));
+        Self { steps }
     }
 }
 

@@ -21,6 +21,8 @@ const FILE_INTERVAL: Duration = Duration::from_millis(500);
 const FILE_BYTES: u64 = 1 << 20;
 /// Between two questions for the version, which cannot be watched.
 const VERSION_INTERVAL: Duration = Duration::from_secs(30);
+/// Answers in a row before a lower version is believed: during an upgrade, old and new API servers answer in turn.
+const DOWNGRADE_ANSWERS: u32 = 60;
 
 /// The configuration with the version of the cluster, once the cluster is fit for an operator.
 pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configuration, Report> {
@@ -87,11 +89,22 @@ pub(super) async fn follow_file(shared: Arc<Shared>) {
 
 /// Puts each version of the cluster into force. Never ends.
 pub(super) async fn follow_version(shared: Arc<Shared>) {
+    let mut lower = 0;
     loop {
         tokio::time::sleep(VERSION_INTERVAL.min(shared.config.intervals.restoration)).await;
-        match served(&shared.cluster).await {
-            Ok(now) => shared.fleet.configure(|it| it.platform.kubernetes_version = now.kubernetes_version),
-            Err(report) => tracing::warn!(error = %report, "the version of the cluster stays as it was"),
-        }
+        refresh_version(&shared, &mut lower).await;
+    }
+}
+
+/// Asks once. `lower` counts the answers in a row that were below the version in force.
+pub(super) async fn refresh_version(shared: &Shared, lower: &mut u32) {
+    match served(&shared.cluster).await {
+        Ok(now) => shared.fleet.configure(|it| {
+            *lower = if now.kubernetes_version < it.platform.kubernetes_version { *lower + 1 } else { 0 };
+            if *lower == 0 || *lower >= DOWNGRADE_ANSWERS {
+                it.platform.kubernetes_version = now.kubernetes_version;
+            }
+        }),
+        Err(report) => tracing::warn!(error = %report, "the version of the cluster stays as it was"),
     }
 }

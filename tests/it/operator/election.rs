@@ -89,3 +89,29 @@ async fn a_leader_that_cannot_renew_ends_by_itself() {
     cut.cancel();
     assert_eq!(operator.ended().await.unwrap_err().message, "it was not renewed within 2.0s");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delete_hook_that_a_hand_over_interrupts_runs_once() {
+    let stage = Stage::new().await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    // Once this has the token of the operator, the next thing that a hook creates shuts it down.
+    let trigger = Arc::new(std::sync::OnceLock::<CancellationToken>::new());
+    let armed = Arc::clone(&trigger);
+    let pull = move |request: axum::extract::Request| {
+        if let Some(shutdown) =
+            armed.get().filter(|_| request.method() == "POST" && request.uri().path().ends_with("/configmaps"))
+        {
+            shutdown.cancel();
+        }
+        std::future::ready(request)
+    };
+    let first = stage.operator_on(stage.api.router().layer(axum::middleware::map_request(pull)), &[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    trigger.set(first.shutdown.clone()).unwrap();
+    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
+    first.ended().await.unwrap();
+    let _second = stage.operator(&[]).await;
+    stage.until("web", "gone", Value::is_null).await;
+    assert_eq!(stage.marks("web").await[2..], [1, 1]);
+}

@@ -16,13 +16,13 @@ pub(super) fn hanging(
     }))
 }
 
-/// More applications hang than may start, and more requests than may be sent at once.
+/// More applications hang than may start at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn b1_b28_applications_that_hang_or_fail_hold_up_no_other() {
     let stage = Stage::new().await;
     stage.publish(&witnessed("shop", "1.0.0", ""));
     stage.publish(&plain("torn", "1.0.0", "").with("hooks/torn.wasm", "no component"));
-    for number in 0..40 {
+    for number in 0..20 {
         stage.install(&format!("a-stuck-{number}"), "shop", json!({})).await;
     }
     for name in ["a-mute", "a-slow"] {

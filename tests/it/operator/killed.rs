@@ -57,15 +57,15 @@ async fn trapped(State(trap): State<Trap>, request: Request, next: Next) -> Resp
 
 /// Runs operators, one after the other, until `done`. Each is killed at the first step at which none was before.
 /// Gives the steps.
-async fn killed_until(stage: &Stage, done: impl Future) -> BTreeSet<String> {
-    let (passed, mut done) = (Arc::default(), Box::pin(done));
+async fn killed_until<F: Future>(stage: &Stage, done: impl Fn() -> F) -> BTreeSet<String> {
+    let passed = Arc::default();
     loop {
         let trap = Trap { passed: Arc::clone(&passed), sprung: CancellationToken::new(), turn: Arc::default() };
         let _serving = stage.serve(stage.api.router().layer(from_fn_with_state(trap.clone(), trapped))).await;
         let mut process = stage.program().args(stage.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
         let is_done = tokio::select! {
             () = trap.sprung.cancelled() => false,
-            _ = &mut done => true,
+            _ = done() => true,
             ended = process.wait() => panic!("the operator has ended by itself: {ended:?}"),
         };
         trap.sprung.cancel();
@@ -88,12 +88,12 @@ async fn b38_install_upgrade_suspension_and_deletion_end_right_whenever_the_proc
     let with_db = json!({"modules": {"db": "1.0.0"}});
     stage.platform(&with_db);
     stage.install("web", "shop", json!({})).await;
-    let steps = killed_until(&stage, stage.ready("web")).await;
+    let steps = killed_until(&stage, || stage.ready("web")).await;
     assert!(steps.contains("PATCH configmaps/dropped null"), "{steps:#?}");
     let uid = stage.config_map("web-config").await["metadata"]["uid"].clone();
 
     stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    let steps = killed_until(&stage, stage.ready("web")).await;
+    let steps = killed_until(&stage, || stage.ready("web")).await;
     assert!(steps.contains("DELETE configmaps/dropped null"), "{steps:#?}");
     let config = stage.config_map("web-config").await;
     assert_eq!([&config["data"]["version"], &config["metadata"]["uid"]], [&json!("2.0.0"), &uid]);
@@ -101,14 +101,14 @@ async fn b38_install_upgrade_suspension_and_deletion_end_right_whenever_the_proc
 
     // A delete hook runs once, and once more for the process that died before it could write the next step down.
     stage.platform(&json!({}));
-    let steps = killed_until(&stage, stage.suspended("web")).await;
+    let steps = killed_until(&stage, || stage.suspended("web")).await;
     assert_eq!(stage.marks("web").await[2..], [2, 2], "{steps:#?}");
     assert!(stage.config_map("d8a-web-orphan").await.is_object());
 
     stage.platform(&with_db);
-    killed_until(&stage, stage.ready("web")).await;
+    killed_until(&stage, || stage.ready("web")).await;
     stage.cluster.delete_application(&stage.id("web")).await.unwrap();
-    let steps = killed_until(&stage, stage.until("web", "gone", Value::is_null)).await;
+    let steps = killed_until(&stage, || stage.until("web", "gone", Value::is_null)).await;
     assert_eq!(steps.iter().filter(|step| step.starts_with("status \"")).count(), 7, "{steps:#?}");
     assert_eq!(stage.marks("web").await[2..], [4, 4], "{steps:#?}");
     for kind in ["ConfigMap", "Secret"] {

@@ -250,3 +250,18 @@ spec: {rules: [{host: shop.example.org}]}
     assert_eq!(condition(&stage.ready("web").await, "RequestsAccepted"), "False/UpdatesAreManual");
     assert_eq!(stage.object("apps/v1", "Deployment", "web").await["status"]["readyReplicas"], 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_waits_for_its_requirements_and_the_old_version_stays() {
+    let stage = Stage::new().await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    stage.publish(&witnessed("shop", "2.0.0", NEEDS_DB));
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    stage.until("web", "waiting", |it| it["status"]["summary"].to_string().contains("version 2.0.0: module db")).await;
+    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
+    stage.shows("web", "version", json!("2.0.0")).await;
+    assert_eq!(stage.marks("web").await[2..], [0, 0]);
+}

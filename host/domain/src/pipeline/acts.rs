@@ -194,6 +194,8 @@ impl App {
     }
 
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
+        // From the first step on it is not ready, also if its requirements come back.
+        self.facts.suspended = true;
         let step = match at {
             DisableAt::Bindings => self.suspension,
             DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),

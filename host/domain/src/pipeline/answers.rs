@@ -54,7 +54,8 @@ impl App {
                 let met = unmet.is_empty();
                 *self.unmet = Some(unmet);
                 // A suspension that an earlier process began is finished, also if its reason is gone.
-                if self.suspension.is_some() || (!met && self.release) {
+                // A release that a new object finds, as after a restore, waits: what it requires may be restored next.
+                if self.suspension.is_some() || (!met && self.release && self.facts.served) {
                     self.cause = Cause::RequirementsLost;
                     self.push(Task::Disable(DisableAt::Bindings), now);
                 }

@@ -375,6 +375,23 @@ fn a_version_that_never_existed_delays_no_deletion_and_one_that_appears_is_fetch
 }
 
 #[test]
+fn a_restored_application_waits_for_its_requirements_and_one_that_was_served_is_suspended() {
+    for version in [None, Some("1.0.0".to_owned())] {
+        let mut world = World { released: Some(released("d1", false)), ..World::new() };
+        let recorded = crate::event::Recorded { version: version.clone(), ..Default::default() };
+        let event = Event::Observed(Desired { recorded, ..desired("1.0.0") });
+        world.send(event);
+        while world.log.last().is_none_or(|word| word != "CheckRequirements") {
+            world.answer();
+        }
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        world.send(Event::Answered(ticket, Answer::Requirements(vec!["x".into()])));
+        world.settle();
+        assert_eq!(world.released.is_none(), version.is_some());
+    }
+}
+
+#[test]
 fn an_unchanged_release_is_not_applied_again_and_a_missing_object_is() {
     let mut world = World::new();
     world.send(Event::Observed(desired("1.0.0")));

@@ -163,7 +163,7 @@ proptest! {
 }
 
 #[test]
-fn other_installed_packages_count_as_modules_unless_there_is_such_a_module() {
+fn other_applications_meet_requirements_that_no_module_decides_and_break_none() {
     let versions = |all: &[(&str, u64)]| {
         all.iter().map(|(name, major)| ((*name).to_owned(), Version::new(*major, 0, 0))).collect()
     };
@@ -172,7 +172,13 @@ fn other_installed_packages_count_as_modules_unless_there_is_such_a_module() {
         applications: versions(&[("db", 2), ("cache", 3), ("shop", 4)]),
         ..Platform::default()
     };
-    assert_eq!(platform.seen_by("shop").modules, versions(&[("db", 1), ("cache", 3)]));
+    let group = serde_json::json!([{"name": "g", "modules": [{"name": "cache"}]}]);
+    let requirements = Requirements::deserialize(serde_json::json!({"modules": {
+        "mandatory": [{"name": "db", "constraint": "2"}, {"name": "cache", "constraint": "3"}, {"name": "shop"}],
+        "conditional": [{"name": "cache", "constraint": "9"}], "anyOf": group, "noneOf": group,
+    }}));
+    let unmet = requirements.unwrap().unmet(&platform.seen_by("shop"));
+    assert_eq!(unmet.iter().map(|it| it.subject.as_str()).collect::<Vec<_>>(), ["module db", "module shop"]);
 }
 
 #[test]

@@ -86,6 +86,17 @@ impl Status {
         conditions
     }
 
+    /// Whether this is only a further step on the way that the other status was on. Such a status can wait a moment for a
+    /// newer one: a write for each step costs the API server more than the objects of an application do.
+    #[must_use]
+    pub fn is_progress_from(&self, before: &Self) -> bool {
+        let same_way = matches!(self.activity, Activity::Reconciling(_))
+            && matches!(before.activity, Activity::Reconciling(_))
+            && self.observed_generation == before.observed_generation
+            && self.milestone() == before.milestone();
+        same_way || self.same_but_for_tracking(before)
+    }
+
     /// The Event of this status; steps on the way have none.
     #[must_use]
     pub fn milestone(&self) -> Option<Milestone> {

@@ -683,6 +683,11 @@ fn programs_read_whether_to_wait_and_events_tell_where_it_came_to() {
         (invalid(), "Ready=True Stalled=True SettingsInvalid", Some("SettingsInvalid")),
         (invalid().then(changed(3)), "Ready=False Reconciling=True SettingsInvalid", None),
         (Scene::ready().then(lost("x is off")).rest(), "Ready=False Stalled=True Suspended", Some("Suspended")),
+        (
+            Scene::ready().then(lost("x is off")).then(Event::Requirements(vec![])),
+            "Ready=False Reconciling=True Pending",
+            None,
+        ),
         (Scene::ready().then(deleted()), "Ready=False Reconciling=True Deleting", Some("Deleting")),
         (Scene::ready().then(deleted()).fails("No"), "Ready=False Stalled=True DeletionFailed", Some("DeletionFailed")),
     ];
