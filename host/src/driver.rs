@@ -292,7 +292,7 @@ impl Driver {
     /// Keeps what performers of effects need to know of the object.
     async fn remember(&self, desired: &Desired) {
         self.context.instance.data().wanted = desired.settings.clone();
-        self.context.instance.data().deleting = desired.deleting;
+        self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
         self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
         // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
         // yet, so nobody else holds the lock.
@@ -340,6 +340,8 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     if shown {
         context.notice(Notice::Began { what: what.clone() });
     }
+    let prepares = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::Configure { .. });
+    let token = stop.token.clone();
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let begun = Instant::now();
     let work = tokio::spawn(act(Arc::clone(&context), effect, stop).in_current_span());
@@ -357,6 +359,9 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
             context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: outcome(other) });
         }
         _ => {}
+    }
+    if prepares && matches!(answer, Answer::Failed(_)) {
+        token.run_until_cancelled(Box::pin(health::watch_deployed(&context))).await;
     }
     // Taken before the answer: after it, other bindings may have taken the place of these.
     let gate = if starts_bindings && answer == Answer::Done { bindings::gate(&context).await } else { None };

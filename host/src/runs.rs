@@ -295,6 +295,7 @@ impl RunLog {
     /// If the file cannot be opened for another reason: another process has it, or this one may not.
     pub fn open(folder: &Path) -> Result<Self, RunsError> {
         let path = folder.join(disk::FILE);
+        std::fs::create_dir_all(folder).map_err(|error| failed(&folder.display().to_string(), error.into()))?;
         match Self::read(&path, RECORD_DOCUMENTS_BYTES) {
             Err(damaged @ RunsError::Damaged { .. }) => {
                 let aside = folder.join("runs.redb.damaged");

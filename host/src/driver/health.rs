@@ -16,7 +16,7 @@ use barbless_domain::health::ApplicationHealth;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::Gvk;
 use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
-use barbless_domain::release::ReleaseObject;
+use barbless_domain::release::{ReleaseObject, ReleaseStatus};
 use barbless_health::{Health, Verdict};
 use futures::StreamExt as _;
 use futures::stream::select_all;
@@ -50,6 +50,19 @@ pub(super) fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObje
     });
     let task = tokio::spawn(run(Arc::clone(context), judged.cloned().collect(), components));
     *monitor = Some(Monitor { digests, _task: AbortOnDropHandle::new(task) });
+}
+
+/// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
+pub(super) async fn watch_deployed(context: &Arc<Context>) {
+    if context.instance.monitor().is_some() {
+        return;
+    }
+    // If it cannot be read now, it is asked for again after the next attempt.
+    if let Ok(Some(last)) = context.services.cluster.latest_release(&context.instance.id).await
+        && last.status == ReleaseStatus::Deployed
+    {
+        watch(context, &last.digest, &last.objects);
+    }
 }
 
 /// Stops watching.

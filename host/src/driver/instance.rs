@@ -141,8 +141,8 @@ pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
     /// `spec.settings` as they were seen last; not checked.
     pub(super) wanted: Value,
-    /// The `Application` is being deleted.
-    pub(super) deleting: bool,
+    /// The `Application` is being deleted or suspended.
+    pub(super) uninstalling: bool,
     /// `spec.resourceRequests` as they were seen last.
     pub(super) resource_requests: Vec<ResourceRequest>,
     /// Effective settings and addresses of the objects in the cluster, once this process knows them.

@@ -78,7 +78,7 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         .map_err(|error| Failure { retry_after_ms: Some(RETRY_MS), ..cluster_failure(error) })?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
-    let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().deleting;
+    let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;
     if upgrades && let unmet @ [_, ..] = unmet_by(context, &loaded).as_slice() {
         let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
         let hint = "the installed version stays until the requirements of the new one are met";

@@ -211,6 +211,7 @@ async fn b47_what_was_asked_while_no_operator_ran_is_judged_by_what_was_applied(
         .unwrap();
     let _second = stage.operator(&[]).await;
     assert!(stage.stalled("moved", "SettingsInvalid").await.contains("zone"));
+    stage.until("moved", "serving", |it| condition(it, "Ready") == "True/Ready").await;
     stage.until("moved", "as applied", |it| it["status"]["lastAppliedConfiguration"]["zone"] == "a").await;
     stage.shows("back", "word", json!("hello")).await;
     stage.ready("back").await;
