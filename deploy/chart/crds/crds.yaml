@@ -292,6 +292,7 @@ spec:
               lastAppliedConfiguration:
                 description: The effective settings of what is applied.
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
                 description: Generation of the object that this is about.

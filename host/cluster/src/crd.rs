@@ -251,7 +251,8 @@ pub struct ApplicationStatus {
     pub current_version: Option<CurrentVersion>,
     /// The effective settings of what is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "free_form")]
+    // Atomic: server-side apply turns a granular map whose last key is removed into null, which is refused.
+    #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub last_applied_configuration: Option<Value>,
     /// In words.
     #[serde(default, skip_serializing_if = "Option::is_none")]

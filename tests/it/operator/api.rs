@@ -39,3 +39,15 @@ async fn what_an_operator_cannot_work_with_is_told_with_what_to_do() {
         assert!(ended.status.code() == Some(code) && said.contains(told), "{flag}: {}: {said}", ended.status);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_follows_when_the_last_setting_is_taken_away() {
+    let stage = Stage::new().await;
+    let without_defaults = "{type: object, properties: {word: {type: string}}}";
+    stage.publish(&plain("shop", "1.0.0", "").with("openapi/settings.yaml", without_defaults));
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({"word": "one"})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"settings": null})).await;
+    assert_eq!(stage.ready("web").await["status"]["lastAppliedConfiguration"], json!({}));
+}
