@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::event::Failure;
+use barbless_domain::package::MANIFEST;
 use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_REF_NAME as REF_NAME;
 use serde_json::{Value, json};
 
@@ -22,9 +23,9 @@ const BLOBS: &str = "blobs/sha256";
 pub(super) struct Layout(pub(super) PathBuf);
 
 impl Layout {
-    /// The layout in a folder, if it is one.
+    /// The layout in a folder, if it is one. A package never is: it could ship one and take the name and grant of another.
     pub(super) fn at(folder: &Path) -> Option<Self> {
-        folder.join(MARKER).is_file().then(|| Self(folder.to_owned()))
+        (folder.join(MARKER).is_file() && !folder.join(MANIFEST).exists()).then(|| Self(folder.to_owned()))
     }
 
     /// Its bundles with their digests.

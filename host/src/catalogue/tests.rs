@@ -32,15 +32,19 @@ async fn folders_and_layouts_are_the_repository_local() {
     for name in ["d", "impostor"] {
         Layout(at("many/layout")).add(&id(name, "1.0.0"), &Image::of(&source("d", "1.0.0")).unwrap()).unwrap();
     }
+    for package in ["one", "many/b"] {
+        Layout(at(package)).add(&id("claimed", "1.0.0"), &Image::of(&source("claimed", "1.0.0")).unwrap()).unwrap();
+    }
     let cluster = Cluster::new(crate::app::client_by(axum::Router::new(), "default"));
     let catalogue = Catalogue::new(cluster, vec![at("one"), at("many")], None);
     let fetch = async |name, version| catalogue.bundles(None, name).fetch(version).await.map_err(|it| it.reason);
     for (name, written) in [("a", "1.0.0"), ("b", "1.0.0"), ("c", "v1.0.0"), ("d", "1.0.0")] {
-        assert_eq!(fetch(name, "1.0.0").await, Ok(source(name, written)));
+        assert_eq!(fetch(name, "1.0.0").await.unwrap().get("package.yaml"), source(name, written).get("package.yaml"));
     }
     for (name, version, reason) in [
         ("c", "2.0.0", "VersionNotFound"),
         ("y", "1.0.0", "PackageNotFound"),
+        ("claimed", "1.0.0", "PackageNotFound"),
         ("../one", "1.0.0", "BadName"),
         ("impostor", "1.0.0", "BundleMismatch"),
     ] {
