@@ -144,8 +144,9 @@ impl Review {
         decision.settings =
             effective_settings(package, &settings, comparable).map_err(|it| decision.refuse_settings(it)).ok();
         if let (Some(schema), Some((previous, _))) = (&package.settings_schema, &previous) {
-            schema.fill_defaults(&mut settings);
-            decision.refuse_settings(schema.check_immutable(SETTINGS, previous, &settings).err().unwrap_or_default());
+            let filled = schema.fill_defaults(SETTINGS, &mut settings);
+            let checked = filled.and_then(|()| schema.check_immutable(SETTINGS, previous, &settings));
+            decision.refuse_settings(checked.err().unwrap_or_default());
         }
     }
 
@@ -157,7 +158,8 @@ impl Review {
         }
         let (mut settings, same_version) = (settings_of(old), VersionId::of(old).ok() == wanted);
         if let Some(schema) = package.settings_schema.as_ref().filter(|_| same_version) {
-            schema.fill_defaults(&mut settings);
+            // Settings whose defaults are too large were never applied, so they freeze nothing.
+            schema.fill_defaults(SETTINGS, &mut settings).ok()?;
         }
         Some((settings, same_version))
     }

@@ -27,6 +27,8 @@ use crate::package::{Problem, nearest};
 const PROBLEMS_MAX: usize = 100;
 /// Compiled bytes of one pattern, and as much again for its lazy automaton.
 const PATTERN_BYTES: usize = 256 * 1024;
+/// Memory for the defaults of one document. Defaults get defaults of their own, so they can multiply.
+const DEFAULTS_BYTES: usize = 16 * 1024 * 1024;
 /// Vendor extension with which values include the settings.
 const EXTEND: &str = "x-extend";
 /// Vendor extension that freezes a node.
@@ -184,8 +186,15 @@ impl Schema {
     }
 
     /// Fills in defaults, but only into objects that exist.
-    pub fn fill_defaults(&self, value: &mut Value) {
-        fill(&self.0.document, value);
+    ///
+    /// # Errors
+    /// `DefaultsTooLarge`; the document then has only some of them.
+    pub fn fill_defaults(&self, subject: &str, value: &mut Value) -> Result<(), Vec<Problem>> {
+        let mut budget = DEFAULTS_BYTES;
+        fill(&self.0.document, value, &mut budget).ok_or_else(|| {
+            let message = format!("the defaults of {} take more than {} MiB", self.0.file, DEFAULTS_BYTES >> 20);
+            vec![Problem::new("DefaultsTooLarge", subject, "", message).hint("defaults in nested lists multiply")]
+        })
     }
 
     /// Checks a document. `subject` is what it is called in problems, for example `spec.settings`; rules that compare
@@ -217,7 +226,7 @@ impl Schema {
     /// Fields that may only be set once and differ, both documents with their defaults.
     ///
     /// # Errors
-    /// A problem for each of them.
+    /// A problem for each of them, up to a bound.
     pub fn check_immutable(&self, subject: &str, old: &Value, new: &Value) -> Result<(), Vec<Problem>> {
         let mut problems = Vec::new();
         immutable(&self.0.document, subject, old, Some(new), &mut String::new(), &mut problems);
@@ -298,38 +307,53 @@ fn one_line(message: &str) -> String {
     line
 }
 
-fn fill(schema: &Value, value: &mut Value) {
+/// Roughly the bytes that a value takes in memory. A map allocates room for several members at once.
+fn footprint(value: &Value) -> usize {
+    32 + match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(footprint).sum(),
+        Value::Object(object) => 512 + object.iter().map(|(name, it)| name.len() + footprint(it)).sum::<usize>(),
+        _ => 0,
+    }
+}
+
+/// Nothing once the budget is spent. A step counts as a byte, which bounds the time as well.
+fn fill(schema: &Value, value: &mut Value, budget: &mut usize) -> Option<()> {
+    *budget = budget.checked_sub(1)?;
     match value {
         Value::Object(object) => {
             let properties = schema.get("properties").and_then(Value::as_object);
             for (name, schema) in properties.into_iter().flatten() {
+                *budget = budget.checked_sub(1)?;
                 if let (None, Some(default)) = (object.get(name), schema.get("default")) {
+                    *budget = budget.checked_sub(name.len() + footprint(default))?;
                     object.insert(name.clone(), default.clone());
                 }
                 if let Some(member) = object.get_mut(name) {
-                    fill(schema, member);
+                    fill(schema, member, budget)?;
                 }
             }
             if let Some(additional) = schema.get("additionalProperties").filter(|schema| schema.is_object()) {
                 let others =
                     object.iter_mut().filter(|(name, _)| !properties.is_some_and(|known| known.contains_key(*name)));
                 for (_, member) in others {
-                    fill(additional, member);
+                    fill(additional, member, budget)?;
                 }
             }
         }
         Value::Array(items) => {
             if let Some(schema) = schema.get("items") {
                 for item in items {
-                    fill(schema, item);
+                    fill(schema, item, budget)?;
                 }
             }
         }
         _ => {}
     }
     for part in schema.get("allOf").and_then(Value::as_array).into_iter().flatten() {
-        fill(part, value);
+        fill(part, value, budget)?;
     }
+    Some(())
 }
 
 fn immutable(
@@ -340,6 +364,9 @@ fn immutable(
     pointer: &mut String,
     problems: &mut Vec<Problem>,
 ) {
+    if problems.len() >= PROBLEMS_MAX {
+        return;
+    }
     if schema.get(IMMUTABLE).and_then(Value::as_bool) == Some(true) {
         if Some(old) != new {
             let path = crate::package::dotted(pointer);

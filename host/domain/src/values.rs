@@ -194,7 +194,7 @@ pub fn compute(
     values_bytes: u64,
 ) -> Result<Computed, Vec<Problem>> {
     let settings = effective_settings(package, settings, previous.map(|previous| &*previous.settings))?;
-    let mut values = base(package, &settings);
+    let mut values = base(package, &settings)?;
     patches.apply(&mut values);
     check(package, &values, previous.map(|previous| &*previous.values), values_bytes)?;
     Ok(computed(Arc::new(settings), values))
@@ -225,7 +225,7 @@ pub fn effective_settings(
             ]),
         };
     };
-    schema.fill_defaults(&mut settings);
+    schema.fill_defaults(SETTINGS, &mut settings)?;
     schema.validate(SETTINGS, &settings, previous)?;
     if let Some(previous) = previous {
         schema.check_immutable(SETTINGS, previous, &settings)?;
@@ -234,13 +234,13 @@ pub fn effective_settings(
 }
 
 /// All layers but the changes by hooks.
-fn base(package: &Package, settings: &Value) -> Value {
+fn base(package: &Package, settings: &Value) -> Result<Value, Vec<Problem>> {
     let mut values = Value::Object(package.static_values.clone());
     merge(&mut values, settings);
     if let Some(schema) = &package.values_schema {
-        schema.fill_defaults(&mut values);
+        schema.fill_defaults(VALUES, &mut values)?;
     }
-    values
+    Ok(values)
 }
 
 /// Merges objects, and replaces everything else.
@@ -415,7 +415,7 @@ impl Values {
             return Err(problems);
         }
         // The settings have been checked, and so have the layers below the changes.
-        let base = base(&self.package, &self.computed.settings);
+        let base = base(&self.package, &self.computed.settings)?;
         patches.compact(&base);
         if patches.entries.len() > CHANGES_MAX {
             let message = format!("hooks have changed more than {CHANGES_MAX} places");

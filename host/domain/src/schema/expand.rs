@@ -7,6 +7,8 @@ use crate::package::{Problem, kind, nearest};
 
 /// Nodes of an expanded schema. The largest known is below 5 000; references can multiply.
 const NODES_MAX: usize = 20_000;
+/// Memory for the names and values in those nodes; each reference copies them.
+const BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Nesting of an expanded schema.
 const DEPTH_MAX: usize = 64;
 /// Patterns of one schema; each may take some hundred kilobytes when compiled.
@@ -57,7 +59,8 @@ const DEFINITIONS: [&str; 3] = ["definitions", "$defs", "components"];
 
 /// Replaces local references and checks that all keywords are known.
 pub(super) fn expand(document: &Document) -> Result<Map<String, Value>, Vec<Problem>> {
-    let mut expander = Expander { document, problems: Vec::new(), nodes: 0, patterns: 0, references: Vec::new() };
+    let mut expander =
+        Expander { document, problems: Vec::new(), nodes: 0, bytes: 0, patterns: 0, references: Vec::new() };
     let root = match &document.value {
         Value::Null => json!({"type": "object"}),
         value => expander.schema(value, &mut String::new(), 0),
@@ -75,10 +78,25 @@ pub(super) fn expand(document: &Document) -> Result<Map<String, Value>, Vec<Prob
     }
 }
 
+/// What a copy of a schema takes, without the schemas in it.
+fn own_bytes(schema: &Value) -> usize {
+    let of = |key: &str, value: &Value| {
+        if NAMED.contains(&key) {
+            value.as_object().into_iter().flatten().map(|(name, _)| name.len()).sum()
+        } else if ONE.contains(&key) || MANY.contains(&key) || DEFINITIONS.contains(&key) {
+            0
+        } else {
+            key.len() + super::footprint(value)
+        }
+    };
+    schema.as_object().into_iter().flatten().map(|(key, value)| of(key, value)).sum()
+}
+
 struct Expander<'a> {
     document: &'a Document,
     problems: Vec<Problem>,
     nodes: usize,
+    bytes: usize,
     patterns: usize,
     /// References that are being expanded.
     references: Vec<String>,
@@ -97,12 +115,17 @@ impl Expander<'_> {
     /// A schema with its references replaced. `pointer` is where it stands for the reader.
     fn schema(&mut self, value: &Value, pointer: &mut String, depth: usize) -> Value {
         self.nodes += 1;
-        if self.nodes > NODES_MAX || depth > DEPTH_MAX {
+        if self.bytes <= BYTES_MAX {
+            self.bytes += own_bytes(value);
+        }
+        if self.nodes > NODES_MAX || self.bytes > BYTES_MAX || depth > DEPTH_MAX {
             if self.problems.iter().any(|problem| problem.reason == "SchemaTooLarge") {
                 return Value::Null;
             }
-            let message =
-                format!("with its references replaced it has more than {NODES_MAX} nodes or {DEPTH_MAX} levels");
+            let message = format!(
+                "with its references replaced it has more than {NODES_MAX} nodes or {DEPTH_MAX} levels, or takes more than {} MiB",
+                BYTES_MAX >> 20
+            );
             return self.report("SchemaTooLarge", pointer, message, None);
         }
         let Some(object) = value.as_object() else {

@@ -293,7 +293,7 @@ fn defaults_are_filled_into_what_exists() {
 ",
     );
     let mut value = json!({"list": [{}, {"x": 0}], "map": {"k": {}}, "parts": {}, "nothing": null});
-    schema.fill_defaults(&mut value);
+    schema.fill_defaults("values", &mut value).unwrap();
     assert_eq!(
         value,
         json!({
@@ -301,8 +301,34 @@ fn defaults_are_filled_into_what_exists() {
         })
     );
     let mut again = value.clone();
-    schema.fill_defaults(&mut again);
+    schema.fill_defaults("values", &mut again).unwrap();
     assert_eq!(again, value);
+}
+
+#[test]
+fn references_cannot_multiply_bytes() {
+    let long = "x".repeat(100_000);
+    let names = Value::from_iter((0..110).map(|index| (format!("{index:x>900}"), json!({}))));
+    for definition in [format!("description: {long}"), format!("properties: {names}")] {
+        let text = |uses| format!("$defs:\n  a:\n    {definition}\nallOf:\n{}", "- $ref: '#/$defs/a'\n".repeat(uses));
+        parse(&text(10)).unwrap();
+        assert_eq!(parse(&text(100)).err().unwrap()[0].reason, "SchemaTooLarge");
+    }
+}
+
+#[test]
+fn defaults_cannot_multiply() {
+    let nest = |items, _| json!({"properties": {"a": {"default": vec![json!({}); 10], "items": items}}});
+    let fill = |depth| schema(&(0..depth).fold(json!({}), nest).to_string()).fill_defaults("values", &mut json!({}));
+    fill(3).unwrap();
+    assert_eq!(fill(6).unwrap_err()[0].reason, "DefaultsTooLarge");
+}
+
+#[test]
+fn problems_of_immutable_fields_are_bounded() {
+    let schema = schema("properties: {a: {items: {x-deckhouse-immutable: true}}}");
+    let problems = schema.check_immutable("values", &json!({"a": vec![0; 200]}), &json!({"a": vec![1; 200]}));
+    assert_eq!(problems.unwrap_err().len(), PROBLEMS_MAX);
 }
 
 #[test]
@@ -593,7 +619,7 @@ proptest! {
     ) {
         if let Ok(schema) = compile(&lines.join("\n")) {
             let mut value = json!({"a": null});
-            schema.fill_defaults(&mut value);
+            schema.fill_defaults("values", &mut value).unwrap();
             let _ = schema.validate("values", &value, None);
             let _ = schema.check_immutable("values", &value, &json!({}));
         }
