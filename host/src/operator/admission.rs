@@ -7,27 +7,29 @@ use std::time::Duration;
 
 use axum::extract::{DefaultBodyLimit, RawQuery, State};
 use axum::{Json, Router};
-use barbless_domain::admission::{self, Decision, Facts, Review};
+use barbless_domain::admission::{self, Decision, Facts};
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::Package;
+use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::requirement::Requirements;
 use barbless_domain::run::Instance;
 use barbless_domain::values::SETTINGS;
 use barbless_sandbox::{Verdict, World};
 use futures::FutureExt as _;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
+use self::request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 use super::Shared;
 use crate::catalogue::{api_failure, blocking};
 use crate::driver::library::{Compiled, Loan};
 use crate::driver::package::failure_of;
 use crate::report::{chain, printable};
+
+mod request;
 
 /// Where the API server calls.
 pub const PATH: &str = "/validate/v1alpha1/applications";
@@ -35,6 +37,14 @@ pub const PATH: &str = "/validate/v1alpha1/applications";
 const REVIEW_BYTES: usize = 7 * 1024 * 1024;
 /// Packages that stay compiled after a review; a replica that does not lead has no application that keeps them.
 const COMPILED_KEPT: usize = 8;
+/// Files of a package that is kept so.
+const KEPT_BYTES: usize = 8 * 1024 * 1024;
+/// Reviews under way that need a package.
+const REVIEWS: u32 = 64;
+/// Threads that parse, load packages and check schemas.
+const THREADS: usize = 4;
+/// Calls of `check-settings` at once. The sandbox is fair between applications, but a caller can make up any number.
+const CHECKS: usize = 2;
 /// Reviews that wait for a compilation, which goes on after they are answered.
 const COMPILING: usize = 64;
 
@@ -43,25 +53,21 @@ struct Webhook {
     /// By digest, the most recently used first.
     compiled: Mutex<VecDeque<(String, Loan)>>,
     compiling: Arc<Semaphore>,
-}
-
-#[derive(Deserialize)]
-struct AdmissionReview {
-    request: Request,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Request {
-    uid: String,
-    operation: String,
-    object: Option<Value>,
-    old_object: Option<Value>,
+    nodes: Arc<Semaphore>,
+    threads: Arc<Semaphore>,
+    checks: Semaphore,
 }
 
 /// The webhook at [`PATH`].
 pub fn router(shared: Arc<Shared>) -> Router {
-    let webhook = Webhook { shared, compiled: Mutex::default(), compiling: Arc::new(Semaphore::new(COMPILING)) };
+    let webhook = Webhook {
+        shared,
+        compiled: Mutex::default(),
+        compiling: Arc::new(Semaphore::new(COMPILING)),
+        nodes: Arc::new(Semaphore::new(ALL_NODES as usize)),
+        threads: Arc::new(Semaphore::new(THREADS)),
+        checks: Semaphore::new(CHECKS),
+    };
     Router::new()
         .route(PATH, axum::routing::post(answer))
         .layer(DefaultBodyLimit::max(REVIEW_BYTES))
@@ -77,7 +83,7 @@ async fn answer(
     let patience = patience(query.as_deref().unwrap_or_default());
     let decided = match (operation.as_str(), object, old_object) {
         ("CREATE", Some(new), old @ None) | ("UPDATE", Some(new), old @ Some(_)) => {
-            webhook.review(Review { new, old }, patience).boxed().await
+            webhook.review(RawReview { new, old }, patience).boxed().await
         }
         ("DELETE" | "CONNECT", ..) => Ok(Decision::default()),
         _ => Err(Failure::new("BadReview", "the objects of the request do not fit its operation")),
@@ -113,19 +119,46 @@ async fn by<T>(deadline: Instant, what: &str, work: impl Future<Output = Result<
     })
 }
 
+/// Runs blocking work under a permit. The permit goes with the work, which outlives a review that times out.
+async fn bounded<T: Send + 'static>(
+    threads: &Arc<Semaphore>,
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let permit = Arc::clone(threads).acquire_owned().await;
+    blocking(move || {
+        let _permit = permit;
+        work()
+    })
+    .await
+}
+
+fn is_small(source: &PackageSource) -> bool {
+    source.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() <= KEPT_BYTES
+}
+
 impl Webhook {
-    async fn review(self: &Arc<Self>, review: Review, patience: Duration) -> Result<Decision, Failure> {
+    async fn review(self: &Arc<Self>, raw: RawReview, patience: Duration) -> Result<Decision, Failure> {
         let Shared { config, cluster, fleet, .. } = &*self.shared;
-        let [namespace, name] =
-            ["namespace", "name"].map(|key| review.new["metadata"][key].as_str().unwrap_or_default());
+        let Metadata { namespace, name, .. } = &raw.new.metadata;
         let is_foreign = config.watch_namespace.as_ref().is_some_and(|ours| ours != namespace);
-        if let Some(decision) = review.triage().or_else(|| is_foreign.then(Decision::default)) {
+        let triaged = raw.outline()?.triage();
+        if let Some(decision) = triaged.or_else(|| is_foreign.then(Decision::default)) {
             return Ok(decision);
         }
         // A bad name is reported by the decision; the rest is checked all the same.
         let id = ApplicationId::new(namespace, name).or_else(|_| ApplicationId::new(namespace, "unnamed"));
         let id = id.map_err(|bad| Failure::new("BadName", bad.to_string()))?;
         let (downloads_end, deadline) = (Instant::now() + patience / 2, Instant::now() + patience);
+        let parse = async {
+            let (nodes, raw) = bounded(&self.threads, move || Ok((raw.nodes()?, raw))).await?;
+            let held = Arc::clone(&self.nodes).acquire_many_owned(nodes.max(ALL_NODES / REVIEWS)).await;
+            bounded(&self.threads, move || Ok((raw.parse()?, held))).await
+        };
+        let (review, held) = by(deadline, "waiting for other reviews", parse.boxed()).await?;
+        // Different texts can be the same settings: none and `{}`.
+        if let Some(decision) = review.triage() {
+            return Ok(decision);
+        }
         let version = VersionId::of(&review.new);
         let gather = async {
             fleet.synced().await;
@@ -139,9 +172,10 @@ impl Webhook {
             };
             let package = found.clone().map(|(package, _)| package);
             let facts = Facts { package, platform: fleet.platform_for(&id), neighbours, removing };
-            Ok((Decision { warnings, ..blocking(move || Ok(review.decide(&facts))).await? }, found))
+            let (decision, held) = bounded(&self.threads, move || Ok((review.decide(&facts), held))).await?;
+            Ok((Decision { warnings, ..decision }, found, held))
         };
-        let (mut decision, found) = by(deadline, "checking the Application", gather.boxed()).await?;
+        let (mut decision, found, _held) = by(deadline, "checking the Application", gather.boxed()).await?;
         if let (Some(settings), Ok(version), Ok((package, no_bundle))) = (decision.settings.take(), version, found) {
             let check = self.check_settings(&id, &version, package, &settings, &mut decision).boxed();
             // Safe to skip: the same check runs before anything is applied.
@@ -159,7 +193,7 @@ impl Webhook {
         let published = if id.repository() == LOCAL { None } else { self.published(id).boxed().await? };
         let fetched = by(deadline, &format!("fetching package {id}"), self.shared.catalogue.fetch(id)).await;
         let id = id.clone();
-        blocking(move || match fetched {
+        bounded(&self.threads, move || match fetched {
             Ok(source) => Ok((Package::load(source).map_err(|problems| failure_of(&problems))?, None)),
             Err(failure) => match published.and_then(|it| metadata::outline(&id, &it["status"])) {
                 Some(outline) => Ok((outline, Some(failure))),
@@ -244,6 +278,7 @@ impl Webhook {
             if !component.has(World::CheckSettings) {
                 continue;
             }
+            let _turn = self.checks.acquire().await;
             let prepared = self.shared.services.sandbox.prepare(&component, id, &grant);
             let prepared =
                 prepared.map_err(|error| Failure::new(error.reason(), format!("{path}: {}", chain(&error))))?;
@@ -264,14 +299,38 @@ impl Webhook {
         let turn = Arc::clone(&self.compiling).acquire_owned().await;
         let task = tokio::spawn(async move {
             let (_turn, services) = (turn, &self.shared.services);
+            let keep = is_small(&package.source);
             let (compiled, loan) =
                 services.library.open(&services.sandbox, Arc::unwrap_or_clone(package.source)).await?;
-            let mut kept = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
-            kept.retain(|(digest, _)| *digest != package.digest);
-            kept.push_front((package.digest, loan));
-            kept.truncate(COMPILED_KEPT);
+            if keep {
+                let mut kept = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
+                kept.retain(|(digest, _)| *digest != package.digest);
+                kept.push_front((package.digest, loan));
+                kept.truncate(COMPILED_KEPT);
+            }
             Ok(compiled)
         });
         task.await.map_err(|error| Failure::new("InternalError", format!("compiling: {error}")))?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn abandoned_work_keeps_its_permit_until_it_ends() {
+        let (threads, (finish, wait)) = (Arc::new(Semaphore::new(1)), std::sync::mpsc::channel::<()>());
+        assert!(bounded(&threads, move || Ok(wait.recv())).now_or_never().is_none());
+        assert_eq!(threads.available_permits(), 0);
+        drop(finish);
+        bounded(&threads, || Ok(())).await.unwrap();
+    }
+
+    #[test]
+    fn all_files_count_for_whether_a_package_is_kept() {
+        let source = PackageSource::new().with("a", &"x".repeat(KEPT_BYTES));
+        assert!(is_small(&source));
+        assert!(!is_small(&source.with("b", "x")));
     }
 }
