@@ -49,7 +49,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const HEADER_BYTES: usize = 64 * 1024;
 /// One body: an AdmissionReview has two objects of up to 3 MiB.
 const BODY_BYTES: usize = 7 * 1024 * 1024;
-/// Bodies of all requests under way.
+/// The start of each body is outside the budget, so that peers who hold all of it cannot stop reviews of the usual size.
+const FREE_BYTES: usize = 128 * 1024;
+/// The rest of the bodies of all requests under way.
 const ALL_BODIES_BYTES: usize = 64 * 1024 * 1024;
 
 /// Extension of each request: the chain that the client presented, possibly empty. The client has the key of the first
@@ -183,7 +185,8 @@ async fn read(body: Body, budget: &Semaphore) -> Result<(Vec<u8>, SemaphorePermi
             if bytes.len() + chunk.len() > BODY_BYTES {
                 return Err(StatusCode::PAYLOAD_TOO_LARGE);
             }
-            held.merge(reserve(chunk.len())?);
+            let counted = (bytes.len() + chunk.len()).saturating_sub(FREE_BYTES);
+            held.merge(reserve(counted - held.num_permits())?);
             bytes.extend_from_slice(&chunk);
         }
         Ok((bytes, held))
@@ -197,13 +200,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn bodies_are_bounded_in_size_in_sum_and_in_time() {
-        let budget = Semaphore::new(BODY_BYTES + 1);
+        let budget = Semaphore::new(BODY_BYTES - FREE_BYTES);
         let of = |bytes| read(Body::from(vec![0; bytes]), &budget);
         assert_eq!(of(BODY_BYTES + 1).await.err(), Some(StatusCode::PAYLOAD_TOO_LARGE));
         let largest = of(BODY_BYTES).await.unwrap();
-        assert_eq!(of(2).await.err(), Some(StatusCode::TOO_MANY_REQUESTS));
+        assert!(of(FREE_BYTES).await.is_ok());
+        assert_eq!(of(FREE_BYTES + 1).await.err(), Some(StatusCode::TOO_MANY_REQUESTS));
         drop(largest);
-        assert_eq!(of(2).await.unwrap().0, [0, 0]);
+        assert_eq!(of(FREE_BYTES + 1).await.unwrap().0.len(), FREE_BYTES + 1);
         let stalled = Body::from_stream(futures::stream::pending::<Result<Vec<u8>, Infallible>>());
         assert_eq!(read(stalled, &budget).await.err(), Some(StatusCode::REQUEST_TIMEOUT));
     }
