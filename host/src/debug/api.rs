@@ -1,6 +1,7 @@
 //! The inspect API: read-only, on the HTTPS server of every replica.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri, header};
@@ -28,6 +29,8 @@ const REVIEWS: usize = 4;
 const ANSWERS: usize = 4;
 /// Renderings at once, beside those: each may keep a core busy for half a minute.
 const RENDERINGS: usize = 1;
+/// For making an answer, after which its permit is free again; rendering alone may take 30 s.
+const WORK_TIME: Duration = Duration::from_secs(45);
 
 struct Api {
     shared: Arc<Shared>,
@@ -70,7 +73,9 @@ async fn handle(
         // Masking is work for the processor. The permit goes with the work, which outlives a caller who leaves.
         let work = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            runtime.block_on(document(&shared, &query)).map(|document| Json(document).into_response())
+            runtime
+                .block_on(in_time(Box::pin(document(&shared, &query))))
+                .map(|document| Json(document).into_response())
         });
         work.await.map_err(|error| Report::of("InternalError", &error))?
     };
@@ -79,6 +84,14 @@ async fn handle(
         (status, Json(document)).into_response()
     });
     ([(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], response).into_response()
+}
+
+async fn in_time(work: impl Future<Output = Result<Value, Report>>) -> Result<Value, Report> {
+    tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
+        Report::new("TimedOut", format!("the operator has no answer after {WORK_TIME:?}"))
+            .hint("ask for less, or check the API server")
+            .exit(Exit::TimedOut)
+    })?
 }
 
 async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
@@ -167,4 +180,13 @@ async fn items_of(shared: &Shared, id: &ApplicationId, query: &Query) -> Result<
         _ => Vec::new(),
     };
     Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #[tokio::test(start_paused = true)]
+    async fn work_that_hangs_is_a_gateway_timeout() {
+        let report = super::in_time(std::future::pending()).await.unwrap_err();
+        assert_eq!(super::query::encode_error(report).0, 504);
+    }
 }

@@ -25,6 +25,8 @@ const WORKLOADS: [(&str, &str); 7] = [
 ];
 /// Requests at once.
 const PARALLEL: usize = 8;
+/// Objects of a release that are read, with one request each. A forged record can list any number.
+const OBJECTS: usize = 2000;
 /// Levels of owners: a custom resource, a Deployment, a ReplicaSet and a Pod are four.
 const DEPTH: usize = 8;
 
@@ -77,7 +79,9 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         Vec::new()
     });
     let is_deployed = history.last().is_some_and(|last| last.status == ReleaseStatus::Deployed);
-    let reads = Record::inventory_of(&history).into_iter().map(async |item| (cluster.get(&item.target).await, item));
+    let mut inventory = Record::inventory_of(&history);
+    notes.extend(truncate(&mut inventory));
+    let reads = inventory.into_iter().map(async |item| (cluster.get(&item.target).await, item));
     let mut reads = futures::stream::iter(reads).buffered(PARALLEL);
     // Whoever can write Secrets in the namespace can forge a record; it must not open other namespaces.
     let is_own = |live: &Value| {
@@ -107,6 +111,13 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         children: Vec::new(),
     }));
     Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
+}
+
+/// Bounds an inventory, with a note if something is left out.
+fn truncate<T>(inventory: &mut Vec<T>) -> Option<String> {
+    let all = inventory.len();
+    inventory.truncate(OBJECTS);
+    (all > OBJECTS).then(|| format!("only {OBJECTS} of the {all} objects of the release are shown"))
 }
 
 /// Takes the verdicts of custom checks from `status.health`: only the operator has their scripts. Those of built-in checks
@@ -192,4 +203,14 @@ fn container(pod: &Value) -> Option<Container> {
     let previous = status["lastState"]["terminated"].is_object() && !status["state"]["terminated"].is_object();
     let has_log = previous || !status["state"]["waiting"].is_object();
     Some(Container { name: text_of(&status["name"]).to_owned(), problem, has_log, previous })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_huge_inventory_is_truncated_with_a_note() {
+        let mut inventory = vec![0; 2001];
+        assert!(super::truncate(&mut inventory).unwrap().contains("2000 of the 2001"));
+        assert_eq!(super::truncate(&mut inventory), None);
+    }
 }

@@ -116,7 +116,8 @@ impl Site {
         let shared = Arc::clone(operator.shared());
         tokio::spawn(operator.run(std::future::pending()));
         eventually("both applications", async || {
-            (shared.fleet.handles().len() == 2).then_some(()).ok_or_else(String::new)
+            let known = shared.fleet.handles().iter().filter(|(_, it)| it.state().desired().is_some()).count();
+            (known == 2).then_some(()).ok_or_else(String::new)
         })
         .await;
         let bundle = TrustStore::new(cluster.clone(), "default", None).bundle().await.unwrap().unwrap();
