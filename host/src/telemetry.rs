@@ -16,6 +16,8 @@ mod otlp;
 
 /// Target of the spans that are exported. Those of libraries are not: nobody has checked their fields for secrets.
 pub(crate) const SPANS: &str = "barbless::span";
+/// kube logs each failed attempt before we report the error, and each connection with `insecure-skip-tls-verify`.
+const QUIET_KUBE: &str = "kube_client::client::builder=off,kube_client::client::tls=error,";
 /// What the operator logs unless told otherwise.
 const OPERATOR_FILTER: &str = "warn,barbless=info";
 /// What other commands log. They show what happens to an application in their own output.
@@ -53,7 +55,8 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     let traces = is_operator || matches!(cli.command, Command::Dev(_));
     let format = cli.log_format.unwrap_or(if is_operator && !is_terminal { LogFormat::Json } else { LogFormat::Text });
     let filter = cli.log_level.as_deref().unwrap_or(if is_operator { OPERATOR_FILTER } else { COMMAND_FILTER });
-    let filter = EnvFilter::try_new(format!("{filter},{SPANS}=off")).map_err(|error| {
+    let quiet = if filter.contains("kube") { "" } else { QUIET_KUBE };
+    let filter = EnvFilter::try_new(format!("{quiet}{filter},{SPANS}=off")).map_err(|error| {
         Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
             .exit(Exit::Usage)
