@@ -77,6 +77,26 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
     below(folder, "")
 }
 
+/// What is published of a package: not what `.helmignore` lists. What the host itself reads stays, because packages list
+/// `hooks` and `openapi` there to keep them from the templates.
+///
+/// # Errors
+/// If `.helmignore` is malformed.
+pub(crate) fn without_ignored(source: &PackageSource) -> Result<PackageSource, Report> {
+    const READ: [&str; 7] =
+        [".helmignore", "package.yaml", "values.yaml", "changelog.yaml", "images_digests.json", "openapi", "hooks"];
+    let rules =
+        barbless_template::IgnoreRules::parse(&String::from_utf8_lossy(source.get(".helmignore").unwrap_or_default()));
+    let rules = rules.map_err(|why| Report::new("BadIgnoreFile", why).at(".helmignore"))?;
+    let mut kept = PackageSource::new();
+    for (path, bytes) in source.iter() {
+        if !rules.ignores(path) || path.split('/').next().is_some_and(|first| READ.contains(&first)) {
+            kept.insert(path, bytes.to_vec()).map_err(|problem| Report::new(&problem.reason, problem.to_string()))?;
+        }
+    }
+    Ok(kept)
+}
+
 /// Reads the configurations of hooks of the package that a component is in; none if it is in no package.
 ///
 /// # Errors
@@ -218,6 +238,15 @@ mod tests {
         write("lib/h.wasm");
         write("lib/bindings/h.yaml");
         assert_eq!(bindings_beside(&folder.path().join("lib/h.wasm")).unwrap(), PackageSource::new());
+    }
+
+    #[test]
+    fn what_helmignore_lists_is_not_published_unless_the_host_reads_it() {
+        let kept = PackageSource::new()
+            .with(".helmignore", "id_rsa\nhooks\nnotes/")
+            .with("hooks/a.wasm", "")
+            .with("README.md", "");
+        assert_eq!(without_ignored(&kept.clone().with("id_rsa", "").with("notes/a", "")), Ok(kept));
     }
 
     #[test]

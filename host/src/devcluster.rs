@@ -27,6 +27,7 @@ pub(crate) async fn command(args: &Devcluster) -> Result<Exit, Report> {
     })?;
     if let Some(path) = &args.kubeconfig {
         let token = args.rbac.then(|| devcluster.admin_token());
+        may_replace(path)?;
         write_private(path, &server.kubeconfig(token.as_deref()))?;
     }
     // Whoever started this may read it from a pipe.
@@ -70,6 +71,22 @@ fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
         Some(dir) => report.at(dir.display().to_string()),
         None => report,
     }
+}
+
+/// Refuses a file with anything but the kubeconfig of an earlier development cluster: other commands read the file of this flag.
+fn may_replace(path: &Path) -> Result<(), Report> {
+    let is_ours = |it: kube::config::Kubeconfig| {
+        let names = it.clusters.iter().map(|it| &it.name).chain(it.auth_infos.iter().map(|it| &it.name));
+        names.eq(["devcluster"; 2])
+    };
+    let has_content = path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
+    if has_content && !kube::config::Kubeconfig::read_from(path).is_ok_and(is_ours) {
+        return Err(Report::new("KubeconfigNotWritten", "the file has other contents, which would be lost")
+            .at(path.display().to_string())
+            .hint("give --kubeconfig a new file")
+            .exit(Exit::Usage));
+    }
+    Ok(())
 }
 
 /// Writes a file that others may not read: clients warn of a kubeconfig that they may.

@@ -182,6 +182,13 @@ async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
     let document = plan(&world, &wish(&world, "miniflux", &source, settings.clone())).await;
     assert_eq!((document.exit(), &document.problems), (Exit::Ok, &vec![]), "{:#}", json!(document));
 
+    // A plan refuses what the host would. With a schema that allows it, the change reaches a Secret.
+    let renamed = wish(&world, "miniflux", &source, json!({"adminName": "writer"}));
+    let refused = foresee(world.cluster.client().clone(), world.services.sandbox.clone(), &renamed).await;
+    assert_eq!(refused.err().unwrap().code, "FieldImmutable");
+    let schema = String::from_utf8_lossy(source.get("openapi/settings.yaml").unwrap())
+        .replace("immutable: true", "immutable: false");
+    let source = source.with("openapi/settings.yaml", &schema);
     let changed = plan(&world, &wish(&world, "miniflux", &source, json!({"adminName": "writer"}))).await;
     assert_eq!(changed.exit(), Exit::Difference);
     let secret = app.object("v1", "Secret", "d8a-miniflux-env").await.unwrap();

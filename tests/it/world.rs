@@ -122,8 +122,8 @@ impl World {
     /// Waits until nobody asks the API for anything any more: an application that is at rest, or was told to stop, may
     /// still be writing its status.
     pub(crate) async fn quiet(&self) {
-        // Whoever was sent away comes again after a second.
-        let pause = Duration::from_millis(if self.api.has_faults() { 2_000 } else { 300 });
+        // Whoever was sent away comes again after a second, and a status with nothing but progress waits as long.
+        let pause = Duration::from_millis(if self.api.has_faults() { 2_000 } else { 1_200 });
         let mut requests = u64::MAX;
         while requests != self.api.request_count() {
             requests = self.api.request_count();

@@ -105,7 +105,7 @@ async fn built(folder: &Path) -> Result<Bundle, Report> {
     if build::has_sources(folder) {
         build::build_package(folder, &build::Options::default()).map_err(|error| crate::dev::build_report(&error))?;
     }
-    let bundle = checked(Image::of(&bundle::read(folder)?)?, None).await;
+    let bundle = checked(Image::of(&bundle::without_ignored(&bundle::read(folder)?)?)?, None).await;
     bundle.map_err(|failure| Report::from(failure).at(folder.display().to_string()))
 }
 

@@ -29,3 +29,13 @@ async fn only_of_a_folder_that_is_damaged_it_is_said_so() {
     let report = begin(other.path()).await.unwrap_err();
     assert_eq!((report.code.as_str(), advice(&report)), ("DevClusterFailed", true), "{report}");
 }
+
+#[test]
+fn the_kubeconfig_of_another_cluster_is_not_overwritten() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let ours = DevCluster::kubeconfig("http://127.0.0.1:1");
+    for (text, replaced) in [("", true), (&ours, true), (&ours.replace("devcluster", "prod"), false), ("a: b", false)] {
+        std::fs::write(file.path(), text).unwrap();
+        assert_eq!(may_replace(file.path()).is_ok(), replaced, "{text}");
+    }
+}

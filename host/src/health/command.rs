@@ -78,14 +78,17 @@ async fn of_files(
 
 fn objects(path: &Path) -> Result<Vec<Value>, Report> {
     let mut objects = Vec::new();
-    for mut document in files::manifests(path)? {
+    let documents = files::manifests(path)?;
+    // An empty list is an answer; no document at all is a command before the pipe that failed.
+    let is_blank = documents.is_empty();
+    for mut document in documents {
         let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
         match document.get_mut("items") {
             Some(Value::Array(items)) if is_list => objects.append(items),
             _ => objects.push(document),
         }
     }
-    if objects.is_empty() || objects.iter().any(|it| !it["apiVersion"].is_string() || !it["kind"].is_string()) {
+    if is_blank || objects.iter().any(|it| !it["apiVersion"].is_string() || !it["kind"].is_string()) {
         return Err(files::malformed("BadManifest", path, "expected objects with apiVersion and kind")
             .hint("give what `kubectl get -o yaml` prints"));
     }
@@ -100,7 +103,7 @@ async fn of_application(
 ) -> Result<ApplicationHealth, Report> {
     let (client, _) = app::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let (namespace, name) =
-        name.split_once('/').unwrap_or((args.namespace.as_deref().unwrap_or(client.default_namespace()), name));
+        name.split_once(['/', '.']).unwrap_or((args.namespace.as_deref().unwrap_or(client.default_namespace()), name));
     let id = ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error).exit(Exit::Usage))?;
     let cluster = Cluster::new(client);
     let failed = |error: barbless_cluster::Error| Report::new(error.reason(), error.chain());

@@ -66,11 +66,12 @@ async fn b37_a_version_that_is_not_there_leaves_the_old_one_at_work() {
 async fn a_package_that_is_not_there_is_taken_when_it_comes_and_delays_no_deletion() {
     let stage = Stage::new().await;
     let _operator = stage.operator(&["--retry-first=1h", "--retry-max=1h"]).await;
-    for name in ["late", "never"] {
-        stage.install(name, name, json!({})).await;
+    for (name, package) in [("late", "late"), ("never", "never"), ("misspelt", "No_Name")] {
+        stage.install(name, package, json!({})).await;
         stage.stalled(name, "DownloadFailed").await;
     }
     stage.delete("never").await;
+    stage.delete("misspelt").await;
     stage.publish(&plain("late", "1.0.0", ""));
     stage.cluster.annotate_application(&stage.id("late"), "packages.deckhouse.io/retry", Some("1")).await.unwrap();
     stage.ready("late").await;

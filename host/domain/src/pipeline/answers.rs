@@ -12,7 +12,8 @@ use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::Condition;
 
 /// Reasons of a fetch that was answered, with "there is no such thing".
-const NOT_IN_CATALOGUE: [&str; 3] = ["RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
+const NOT_IN_CATALOGUE: [&str; 5] =
+    ["BadName", "BadVersion", "RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
 
 impl App {
     pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {

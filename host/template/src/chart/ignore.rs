@@ -42,7 +42,8 @@ impl IgnoreRules {
     }
 
     /// Whether the file, or a folder that it is in, is to be left out.
-    pub(crate) fn ignores(&self, path: &str) -> bool {
+    #[must_use]
+    pub fn ignores(&self, path: &str) -> bool {
         let folders = path.match_indices('/').map(|(at, _)| &path[..at]);
         folders.into_iter().any(|folder| self.matches(folder, true)) || self.matches(path, false)
     }
