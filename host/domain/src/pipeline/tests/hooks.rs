@@ -402,7 +402,8 @@ fn a_repetition_does_not_wait_for_a_rate_limit_too() {
 fn a_process_that_begins_with_a_suspension_gives_delete_hooks_their_snapshots() {
     let mut world = World::new();
     world.released = Some(released("d1", false));
-    world.send(Event::Observed(desired("1.0.0")));
+    let recorded = crate::event::Recorded { version: Some("1.0.0".into()), ..Default::default() };
+    world.send(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
     until(&mut world, "CheckRequirements");
     let (ticket, _) = world.flying.pop_first().expect("the check");
     world.send(Event::Answered(ticket, Answer::Requirements(vec!["module 'x' is not enabled".into()])));
