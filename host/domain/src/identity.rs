@@ -39,16 +39,23 @@ pub fn dns_label(kind: &'static str, value: &str) -> Result<(), BadName> {
     }
 }
 
-/// An installed instance of a package: `<namespace>.<name>`.
+/// An installed instance of a package: `<namespace>.<name>` of an application, `<name>` of a module. Names have no dots, so
+/// the two never meet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ApplicationId {
     namespace: String,
     name: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    module: bool,
 }
 
 impl ApplicationId {
     /// Longest name of an application, in characters: objects of packages are called `d8a-<name>-…`.
     pub const NAME_MAX: usize = 24;
+    /// Longest name of a module, in characters: it is the name of a Helm release.
+    pub const MODULE_NAME_MAX: usize = 53;
+    /// The module that holds the global hooks and the global values.
+    pub const GLOBAL: &str = "global";
 
     /// Makes an id of valid parts.
     ///
@@ -65,7 +72,34 @@ impl ApplicationId {
             });
         }
         dns_label("application name", name)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: false })
+    }
+
+    /// Makes the id of a module. `namespace` is the one that all modules share: it has their release records, and their
+    /// objects that name no other.
+    ///
+    /// # Errors
+    /// [`BadName`] if one of them is no DNS label, or the name is longer than [`Self::MODULE_NAME_MAX`].
+    pub fn module(namespace: &str, name: &str) -> Result<Self, BadName> {
+        dns_label("namespace", namespace)?;
+        if name.len() > Self::MODULE_NAME_MAX {
+            let reason = "it is longer than 53 characters";
+            return Err(BadName { kind: "module name", value: name.to_owned(), reason });
+        }
+        dns_label("module name", name)?;
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: true })
+    }
+
+    /// Whether it is a module, [`Self::GLOBAL`] included.
+    #[must_use]
+    pub fn is_module(&self) -> bool {
+        self.module
+    }
+
+    /// Whether it stands for the global hooks.
+    #[must_use]
+    pub fn is_global(&self) -> bool {
+        self.module && self.name == Self::GLOBAL
     }
 
     /// Namespace of the application.
@@ -83,7 +117,7 @@ impl ApplicationId {
 
 impl fmt::Display for ApplicationId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.namespace, self.name)
+        if self.module { f.write_str(&self.name) } else { write!(f, "{}.{}", self.namespace, self.name) }
     }
 }
 

@@ -24,6 +24,7 @@ pub mod hook;
 pub mod identity;
 pub mod limits;
 pub mod metrics;
+pub mod module;
 pub mod operation;
 pub mod pace;
 pub mod package;

@@ -401,6 +401,15 @@ impl Platform {
         root
     }
 
+    /// The value `global` of a module: `.Platform`, and the names of the modules as `enabledModules`.
+    #[must_use]
+    pub fn global(&self) -> serde_json::Value {
+        let kube_version = self.kubernetes_version.as_ref().map(|version| format!("v{version}"));
+        let mut root = self.for_templates(&kube_version.unwrap_or_default());
+        root["enabledModules"] = self.modules.keys().map(String::as_str).collect();
+        root
+    }
+
     /// Whether templates make the same of both.
     #[must_use]
     pub fn renders_like(&self, other: &Self) -> bool {
