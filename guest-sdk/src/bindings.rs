@@ -34,6 +34,22 @@ pub mod settings_checker {
     });
 }
 
+/// The world of a component that decides whether its module runs.
+pub mod enabled_checker {
+    wit_bindgen::generate!({
+        path: "../wit",
+        world: "enabled-checker",
+        pub_export_macro: true,
+        export_macro_name: "export_enabled_checker",
+        default_bindings_module: "barbless_sdk::bindings::enabled_checker",
+        additional_derives: [PartialEq, Eq],
+        with: {
+            "barbless:hooks/instance@0.1.0": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.1.0": crate::bindings::hooks::barbless::hooks::log,
+        },
+    });
+}
+
 /// The world of a component that projects objects.
 pub mod object_filter {
     wit_bindgen::generate!({

@@ -34,8 +34,8 @@
 //! its tests run as well) and put into the `hooks/` folder of a package by `barbless build`. Types of your own that are
 //! read from snapshots or settings derive `Deserialize`, for which the crate needs `serde` as a dependency.
 //!
-//! Beside hooks, a component can judge settings ([`check_settings`]), project objects before they are kept ([`filter`])
-//! and judge the health of objects ([`assess_health`]):
+//! Beside hooks, a component can judge settings ([`check_settings`]), project objects before they are kept ([`filter`]),
+//! decide whether a module runs ([`check_enabled`]) and judge the health of objects ([`assess_health`]):
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -102,7 +102,7 @@ mod arena;
 pub mod bindings;
 mod host;
 
-pub use barbless_sdk_macros::{assess_health, check_settings, filter, hook};
+pub use barbless_sdk_macros::{assess_health, check_enabled, check_settings, filter, hook};
 pub use context::{Change, Context, Identity, Trigger, WatchEventType};
 pub use declaration::Hook;
 pub use error::{Error, Result};
@@ -113,12 +113,12 @@ pub use serde_json;
 /// What a file with hooks needs.
 pub mod prelude {
     pub use crate::declaration::Hook;
-    pub use crate::optional::{Health, Selection, Status, Verdict};
+    pub use crate::optional::{Decision, Health, Selection, Status, Verdict};
     pub use crate::patches::{ObjectRef, Propagation, Subresource};
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::testing::TestContext;
     pub use crate::{Change, Context, Error, Result, Trigger, WatchEventType, log};
-    pub use crate::{assess_health, check_settings, filter, hook};
+    pub use crate::{assess_health, check_enabled, check_settings, filter, hook};
     pub use serde::{Deserialize, Serialize};
     pub use serde_json::{Value, json};
 }

@@ -1,7 +1,8 @@
-//! The optional parts of a component: judging settings, projecting objects, judging health.
+//! The optional parts of a component: judging settings, enabling a module, projecting objects, judging health.
 
-use crate::bindings::{health_assessor, settings_checker};
+use crate::bindings::{enabled_checker, health_assessor, settings_checker};
 
+pub use enabled_checker::exports::barbless::hooks::check_enabled::Decision;
 pub use health_assessor::exports::barbless::hooks::assess_health::{Health, Status};
 pub use settings_checker::exports::barbless::hooks::check_settings::Verdict;
 
@@ -24,6 +25,13 @@ impl Verdict {
     /// The settings cannot be used, for this reason.
     pub fn reject(reason: impl Into<String>) -> Self {
         Self::Reject(reason.into())
+    }
+}
+
+impl Decision {
+    /// The module does not run, for this reason.
+    pub fn disabled(reason: impl Into<String>) -> Self {
+        Self::Disabled(reason.into())
     }
 }
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::optional::{Health, Selection, Verdict};
+use crate::optional::{Decision, Health, Selection, Verdict};
 
 /// Answers `check-settings`: settings that do not fit the type are rejected.
 pub fn check_settings<T: DeserializeOwned>(settings: &str, check: impl FnOnce(T) -> Verdict) -> Verdict {
@@ -11,6 +11,18 @@ pub fn check_settings<T: DeserializeOwned>(settings: &str, check: impl FnOnce(T)
         Ok(settings) => check(settings),
         Err(error) => Verdict::reject(error.to_string()),
     }
+}
+
+/// Answers `check-enabled`.
+///
+/// # Errors
+/// The values do not fit the type, or the function cannot tell.
+pub fn check_enabled<T: DeserializeOwned>(
+    values: &str,
+    check: impl FnOnce(T) -> crate::Result<Decision>,
+) -> Result<Decision, String> {
+    let values = serde_json::from_str(values).map_err(crate::Error::from);
+    values.and_then(check).map_err(|error| format!("{}: {error}", error.code()))
 }
 
 /// Answers `filter`.

@@ -1,5 +1,7 @@
 //! Reads a package from a folder: the files that belong to a bundle, bounded, and no link followed.
 
+pub mod platform;
+
 use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};

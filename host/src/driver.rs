@@ -36,6 +36,7 @@ mod release;
 mod report;
 mod requests;
 mod seed;
+pub(crate) mod settings;
 pub mod shown;
 mod spans;
 pub(crate) mod trial;

@@ -88,6 +88,7 @@ async fn loaded(bytes: &[u8], package: &PackageSource) -> Result<Facts, Report> 
             let refused = Filters::read(&sandbox, &turns, &checked, &configurations).await.err();
             problems.extend(refused.iter().flat_map(each));
         }
+        Err(_) if component.hooks().is_empty() && component.has(World::CheckEnabled) => {}
         Err(more) => problems.extend(more.iter().map(with_hint)),
     }
     Ok(Facts {

@@ -55,8 +55,8 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                     return Err(unknown(
                         &word,
                         "a binding (`on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, \
-                         `after_delete_helm`, `schedule`, `kubernetes`) or an option (`name`, `queue`, `order`, \
-                         `allow_failure`, `rate_limit`)",
+                         `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`) or an option \
+                         (`name`, `queue`, `order`, `allow_failure`, `rate_limit`)",
                     ));
                 };
                 let own = own_order(input)?;

@@ -30,6 +30,8 @@ pub(crate) enum Lifecycle {
     AfterHelm,
     BeforeDeleteHelm,
     AfterDeleteHelm,
+    BeforeAll,
+    AfterAll,
 }
 
 impl Lifecycle {
@@ -41,6 +43,8 @@ impl Lifecycle {
             "after_helm" => Self::AfterHelm,
             "before_delete_helm" => Self::BeforeDeleteHelm,
             "after_delete_helm" => Self::AfterDeleteHelm,
+            "before_all" => Self::BeforeAll,
+            "after_all" => Self::AfterAll,
             _ => return None,
         })
     }
@@ -53,6 +57,8 @@ impl Lifecycle {
             Self::AfterHelm => "AfterHelm",
             Self::BeforeDeleteHelm => "BeforeDeleteHelm",
             Self::AfterDeleteHelm => "AfterDeleteHelm",
+            Self::BeforeAll => "BeforeAll",
+            Self::AfterAll => "AfterAll",
         }
     }
 
@@ -64,6 +70,8 @@ impl Lifecycle {
             Self::AfterHelm => "after-helm",
             Self::BeforeDeleteHelm => "before-delete-helm",
             Self::AfterDeleteHelm => "after-delete-helm",
+            Self::BeforeAll => "before-all",
+            Self::AfterAll => "after-all",
         }
     }
 }

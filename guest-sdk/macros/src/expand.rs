@@ -86,6 +86,26 @@ pub(crate) fn check_settings(attribute: &TokenStream, item: TokenStream) -> Resu
     ))
 }
 
+pub(crate) fn check_enabled(attribute: &TokenStream, item: TokenStream) -> Result<TokenStream> {
+    let function = plain(attribute, item, 1, "fn(values: T) -> Result<Decision>")?;
+    let ident = &function.sig.ident;
+    Ok(export(
+        &function,
+        &quote!(enabled_checker),
+        &quote!(export_enabled_checker),
+        &quote! {
+            impl ::barbless_sdk::bindings::enabled_checker::exports::barbless::hooks::check_enabled::Guest for Component {
+                fn check(
+                    __values: ::std::string::String,
+                ) -> ::core::result::Result<::barbless_sdk::optional::Decision, ::std::string::String> {
+                    ::barbless_sdk::__private::prepare();
+                    ::barbless_sdk::__private::check_enabled(&__values, #ident)
+                }
+            }
+        },
+    ))
+}
+
 pub(crate) fn filter(attribute: &TokenStream, item: TokenStream) -> Result<TokenStream> {
     let function = plain(attribute, item, 2, "fn(selection: Selection<'_>, object: T) -> Result<U>")?;
     let ident = &function.sig.ident;

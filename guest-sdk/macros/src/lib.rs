@@ -17,6 +17,7 @@ use proc_macro::TokenStream;
 /// | binding | when |
 /// |---|---|
 /// | `on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, `after_delete_helm` | in the life of the package; `order = 10` for all of them or `before_helm(order = 10)` for one; lower runs first |
+/// | `before_all`, `after_all` | around a converge of all modules, with an order as above; for global hooks only |
 /// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | at times: five fields, or six with seconds first |
 /// | `kubernetes(…)` | when cluster objects change |
 ///
@@ -45,6 +46,13 @@ pub fn hook(attribute: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn check_settings(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::check_settings(&attribute.into(), item.into()))
+}
+
+/// Makes a function decide whether its module runs: `fn(values: T) -> Result<Decision>`, where `T` is read from the values,
+/// `global` among them. An error, or values that do not fit, leave the module as it is. At most one in a component.
+#[proc_macro_attribute]
+pub fn check_enabled(attribute: TokenStream, item: TokenStream) -> TokenStream {
+    finish(expand::check_enabled(&attribute.into(), item.into()))
 }
 
 /// Makes a function the filter of bindings with `filter`: `fn(selection: Selection<'_>, object: T) -> Result<U>`, where

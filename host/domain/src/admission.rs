@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
-use crate::package::{Package, Problem};
+use crate::package::{Package, PackageType, Problem};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
 use crate::values::{SETTINGS, effective_settings};
 
@@ -119,10 +119,13 @@ impl Review {
                 .refuse("metadata.name", failure.hint("wait until it is gone; `barbless why` says what it waits for"));
         }
         match &facts.package {
-            Ok(package) => {
-                self.check_settings(package, &mut decision);
-                check_requirements(package, facts, &mut decision);
-            }
+            Ok(package) => match package.expect_type(PackageType::Application) {
+                Ok(()) => {
+                    self.check_settings(package, &mut decision);
+                    check_requirements(package, facts, &mut decision);
+                }
+                Err(failure) => decision.refuse("spec.packageName", failure),
+            },
             Err(failure) => {
                 let field = match failure.reason.as_str() {
                     "RepositoryNotFound" => "spec.packageRepositoryName",

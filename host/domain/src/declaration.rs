@@ -13,7 +13,7 @@ use crate::hook::{
     Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelRequirement, LabelSelector,
     Projection, RateLimit, ScheduleBinding, Stage, WatchEventType,
 };
-use crate::identity::Gvk;
+use crate::identity::{ApplicationId, Gvk};
 use crate::limits::{BINDINGS_PER_HOOK, BINDINGS_PER_PACKAGE, HOOKS_PER_PACKAGE, JQ_PROGRAM_BYTES};
 use crate::package::Problem;
 use crate::package::document::{Document, segments};
@@ -140,6 +140,29 @@ impl Hooks {
         }
         problems.truncate(PROBLEMS_MAX);
         if problems.is_empty() { Ok(Self { hooks }) } else { Err(problems) }
+    }
+
+    /// Refuses stages that never come: global hooks have no release, and only they run around a converge.
+    ///
+    /// # Errors
+    /// A problem for each such binding.
+    pub fn check_stages(&self, owner: &ApplicationId) -> Result<(), Vec<Problem>> {
+        let bindings =
+            self.iter().flat_map(|hook| hook.declaration.bindings.iter().map(move |binding| (hook, binding)));
+        let misplaced = bindings.filter_map(|(hook, binding)| {
+            let Binding::Lifecycle { stage, .. } = binding else { return None };
+            let (why, hint) = match (stage, owner.is_global()) {
+                (Stage::BeforeAll | Stage::AfterAll, false) => {
+                    ("is for global hooks only", "use beforeHelm or afterHelm")
+                }
+                (Stage::OnStartup | Stage::BeforeAll | Stage::AfterAll, true) | (_, false) => return None,
+                (_, true) => ("never comes: global hooks have no release", "use beforeAll or afterAll"),
+            };
+            let message = format!("hook '{}': {} {why}", hook.name(), stage.as_str());
+            Some(Problem::new("WrongStage", &hook.component, "", message).hint(hint))
+        });
+        let problems: Vec<Problem> = misplaced.take(PROBLEMS_MAX).collect();
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
     /// All of them, by name.

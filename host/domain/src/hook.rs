@@ -23,9 +23,24 @@ pub enum Stage {
     BeforeDeleteHelm,
     /// After the release was removed.
     AfterDeleteHelm,
+    /// Before a converge runs the modules; for global hooks.
+    BeforeAll,
+    /// After a converge ran the modules; for global hooks.
+    AfterAll,
 }
 
 impl Stage {
+    /// All of them.
+    pub const ALL: [Self; 7] = [
+        Self::OnStartup,
+        Self::BeforeHelm,
+        Self::AfterHelm,
+        Self::BeforeDeleteHelm,
+        Self::AfterDeleteHelm,
+        Self::BeforeAll,
+        Self::AfterAll,
+    ];
+
     /// The word that users know, for example `beforeHelm`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -35,6 +50,8 @@ impl Stage {
             Self::AfterHelm => "afterHelm",
             Self::BeforeDeleteHelm => "beforeDeleteHelm",
             Self::AfterDeleteHelm => "afterDeleteHelm",
+            Self::BeforeAll => "beforeAll",
+            Self::AfterAll => "afterAll",
         }
     }
 }

@@ -180,6 +180,12 @@ pub const VALUES_QUIET: Duration = Duration::from_secs(10 * 60);
 pub const QUEUE_TASKS: usize = 4096;
 /// Hooks in one package.
 pub const HOOKS_PER_PACKAGE: usize = 1000;
+/// Modules of one platform. Deckhouse has about a hundred.
+pub const MODULES_PER_PLATFORM: usize = 400;
+/// Bytes of the files of all modules together: they stay in memory.
+pub const PLATFORM_BYTES: usize = 1024 * 1024 * 1024;
+/// Versions of the settings of a module, and jq programs that convert between them. One conversion may run them all.
+pub const SETTINGS_CONVERSIONS: u32 = 100;
 /// Bindings of all hooks of one package together.
 pub const BINDINGS_PER_PACKAGE: usize = 1000;
 /// Bytes of what was last known of deleted objects that wait for one run. The rest is told by name.

@@ -4,6 +4,7 @@
 //! [`Package::load`] decides everything about a package apart from the contents of its components and templates, and
 //! reports all problems of all files at once.
 
+pub mod conversion;
 pub mod document;
 mod manifest;
 pub mod reader;
@@ -16,14 +17,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
+use self::conversion::Conversions;
 use self::document::Document;
 pub use self::manifest::{Disable, Edition, Manifest, PackageType};
 pub use self::reader::{kind, nearest};
 use crate::declaration::v1;
+use crate::event::Failure;
 use crate::schema::{Schema, SchemaDocument};
 
 /// Manifest of a package.
 pub const MANIFEST: &str = "package.yaml";
+/// Manifest of a module in the older form, read only if there is no other.
+pub const MODULE_MANIFEST: &str = "module.yaml";
 /// Schema of the settings.
 pub const SETTINGS_SCHEMA: &str = "openapi/settings.yaml";
 /// Older name of the schema of the settings, read only if there is no other.
@@ -169,6 +174,12 @@ impl PackageSource {
         self.files.get(path).map(Vec::as_slice)
     }
 
+    /// The file that is its manifest, if it has one.
+    #[must_use]
+    pub fn manifest_file(&self) -> Option<&'static str> {
+        [MANIFEST, MODULE_MANIFEST].into_iter().find(|file| self.get(file).is_some())
+    }
+
     /// All files, by path.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &[u8])> {
         self.files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice()))
@@ -220,10 +231,12 @@ pub fn hex(digest: &[u8]) -> String {
 /// A package of which everything but its components and templates has been checked.
 #[derive(Debug, Clone)]
 pub struct Package {
-    /// `package.yaml`.
+    /// `package.yaml` or `module.yaml`.
     pub manifest: Manifest,
     /// Schema of the settings; without one there can be no settings.
     pub settings_schema: Option<Schema>,
+    /// Versions of the settings; an application has one.
+    pub conversions: Conversions,
     /// Schema of the values, the settings included; without one all values are allowed.
     pub values_schema: Option<Schema>,
     /// `values.yaml`; an object.
@@ -249,25 +262,15 @@ impl Package {
     /// All problems of all files.
     pub fn load(source: PackageSource) -> Result<Self, Vec<Problem>> {
         let mut problems = Vec::new();
-        let manifest = match source.text(MANIFEST) {
-            Some(text) => text.map_err(|problem| vec![problem]).and_then(|text| Manifest::parse(MANIFEST, text)),
+        let file = source.manifest_file().unwrap_or(MANIFEST);
+        let manifest = match source.text(file) {
+            Some(text) => text.map_err(|problem| vec![problem]).and_then(|text| Manifest::parse(file, text)),
             None => Err(vec![
                 Problem::new("ManifestMissing", MANIFEST, "", "is missing")
                     .hint("a package begins with a package.yaml that has type, name, version, stage and descriptions"),
             ]),
         };
         let manifest = keep(manifest, &mut problems);
-        if manifest.as_ref().is_some_and(|manifest| manifest.package_type == PackageType::Module) {
-            problems.push(
-                Problem::new(
-                    "PackageTypeUnsupported",
-                    MANIFEST,
-                    "/type",
-                    "packages of type Module cannot be installed",
-                )
-                .hint("set `type: Application`"),
-            );
-        }
         let settings_file =
             if source.get(SETTINGS_SCHEMA).is_some() { SETTINGS_SCHEMA } else { SETTINGS_SCHEMA_LEGACY };
         let settings_document = schema_document(&source, settings_file, &mut problems);
@@ -278,6 +281,10 @@ impl Package {
             let extended = keep(document.extended(settings_document.as_ref()), &mut problems)?;
             keep(Schema::compile(&extended), &mut problems)
         });
+        let is_module = manifest.as_ref().is_some_and(|manifest| manifest.package_type == PackageType::Module);
+        let versioned = settings_document.as_ref().filter(|_| is_module);
+        let conversions =
+            versioned.and_then(|schema| keep(Conversions::load(&source, schema.written()), &mut problems));
         let static_values = static_values(&source, &mut problems);
         let images = images(&source, &mut problems);
         let components: Vec<String> = source
@@ -298,6 +305,7 @@ impl Package {
             Some(manifest) if problems.is_empty() => Ok(Self {
                 manifest,
                 settings_schema,
+                conversions: conversions.unwrap_or_default(),
                 values_schema,
                 static_values,
                 images,
@@ -309,6 +317,24 @@ impl Package {
             }),
             _ => Err(problems),
         }
+    }
+
+    /// Refuses a package of the other type: an `Application` installs no module, and a platform has no applications.
+    ///
+    /// # Errors
+    /// `WrongPackageType`.
+    pub fn expect_type(&self, wanted: PackageType) -> Result<(), Failure> {
+        let (what, hint) = match wanted {
+            _ if wanted == self.manifest.package_type => return Ok(()),
+            PackageType::Application => (
+                "a module, not an application",
+                "put it into modules/ of the folder that the operator gets as --modules",
+            ),
+            PackageType::Module => {
+                ("an application, not a module", "set `type: Module`, or install it with an Application")
+            }
+        };
+        Err(Failure::new("WrongPackageType", format!("package {} is {what}", self.manifest.name)).hint(hint))
     }
 
     /// Files of the chart, by path: `Chart.yaml`, `values.yaml`, `templates/`, `charts/` and `crds/`.

@@ -53,6 +53,11 @@ impl SchemaDocument {
         Ok(Self { document, root })
     }
 
+    /// The file as it is written.
+    pub(crate) fn written(&self) -> &Document {
+        &self.document
+    }
+
     /// The schema of values with that of the settings included, whether `x-extend` says so or not: settings stand at
     /// the root of the values, so a schema that knows nothing of them could never hold. Where both say something, the
     /// values say it; rules of both apply.

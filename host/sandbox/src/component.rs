@@ -16,7 +16,8 @@ use crate::compile::Workshop;
 use crate::config::Config;
 use crate::contract::barbless::hooks as wit;
 use crate::contract::{
-    self, AssessParams, AssessResults, CheckParams, CheckResults, HookComponent, ProjectParams, ProjectResults,
+    self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
+    ProjectResults,
 };
 use crate::error::{LoadError, PrepareError, SandboxError};
 use crate::jq::Evaluator;
@@ -39,6 +40,8 @@ pub enum World {
     Hooks,
     /// It judges settings.
     CheckSettings,
+    /// It decides whether its module runs.
+    CheckEnabled,
     /// It projects objects.
     Filter,
     /// It judges the health of objects.
@@ -47,7 +50,7 @@ pub enum World {
 
 impl World {
     /// All of them.
-    pub const ALL: [Self; 4] = [Self::Hooks, Self::CheckSettings, Self::Filter, Self::AssessHealth];
+    pub const ALL: [Self; 5] = [Self::Hooks, Self::CheckSettings, Self::CheckEnabled, Self::Filter, Self::AssessHealth];
 
     /// The exported interface, for example `hooks`.
     #[must_use]
@@ -55,6 +58,7 @@ impl World {
         match self {
             Self::Hooks => "hooks",
             Self::CheckSettings => "check-settings",
+            Self::CheckEnabled => "check-enabled",
             Self::Filter => "filter",
             Self::AssessHealth => "assess-health",
         }
@@ -334,6 +338,7 @@ fn exports(component: &wasmtime::component::Component) -> Exports {
     Exports {
         run: find(World::Hooks, "run"),
         check: find(World::CheckSettings, "check"),
+        enabled: find(World::CheckEnabled, "check"),
         project: find(World::Filter, "project"),
         assess: find(World::AssessHealth, "assess"),
     }
@@ -350,6 +355,7 @@ fn check_exports(
         let found = match world {
             World::Hooks => continue,
             World::CheckSettings => exports.check.map(|at| typed::<CheckParams, CheckResults>(store, instance, at)),
+            World::CheckEnabled => exports.enabled.map(|at| typed::<CheckParams, EnabledResults>(store, instance, at)),
             World::Filter => exports.project.map(|at| typed::<ProjectParams, ProjectResults>(store, instance, at)),
             World::AssessHealth => exports.assess.map(|at| typed::<AssessParams, AssessResults>(store, instance, at)),
         };

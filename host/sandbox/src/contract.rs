@@ -43,6 +43,16 @@ pub(crate) enum WitVerdict {
     Reject(String),
 }
 
+/// Answer of `check-enabled`.
+#[derive(Debug, ComponentType, Lift)]
+#[component(variant)]
+pub(crate) enum WitDecision {
+    #[component(name = "enabled")]
+    Enabled,
+    #[component(name = "disabled")]
+    Disabled(String),
+}
+
 /// Status of `assess-health`.
 #[derive(Debug, Clone, Copy, ComponentType, Lift)]
 #[component(enum)]
@@ -78,6 +88,7 @@ pub(crate) type RunParams<'a> = (&'a str, &'a wit::Context, wasmtime::component:
 pub(crate) type RunResults = (Result<(), wit::HookError>,);
 pub(crate) type CheckParams = (String,);
 pub(crate) type CheckResults = (WitVerdict,);
+pub(crate) type EnabledResults = (Result<WitDecision, String>,);
 pub(crate) type ProjectParams = (String, String, String);
 pub(crate) type ProjectResults = (Result<String, String>,);
 pub(crate) type AssessParams = (String,);
@@ -92,6 +103,8 @@ pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
             domain::Trigger::Lifecycle(domain::Stage::AfterHelm) => wit::Trigger::AfterHelm,
             domain::Trigger::Lifecycle(domain::Stage::BeforeDeleteHelm) => wit::Trigger::BeforeDeleteHelm,
             domain::Trigger::Lifecycle(domain::Stage::AfterDeleteHelm) => wit::Trigger::AfterDeleteHelm,
+            domain::Trigger::Lifecycle(domain::Stage::BeforeAll) => wit::Trigger::BeforeAll,
+            domain::Trigger::Lifecycle(domain::Stage::AfterAll) => wit::Trigger::AfterAll,
             domain::Trigger::Schedule(name) => wit::Trigger::Schedule(name.clone()),
             domain::Trigger::Synchronization(names) => wit::Trigger::Synchronization(names.clone()),
             domain::Trigger::Events(changes) => wit::Trigger::Events(changes.iter().map(change).collect()),
@@ -135,6 +148,8 @@ fn binding(binding: wit::Binding) -> domain::Binding {
         wit::Binding::AfterHelm(order) => Binding::Lifecycle { stage: Stage::AfterHelm, order },
         wit::Binding::BeforeDeleteHelm(order) => Binding::Lifecycle { stage: Stage::BeforeDeleteHelm, order },
         wit::Binding::AfterDeleteHelm(order) => Binding::Lifecycle { stage: Stage::AfterDeleteHelm, order },
+        wit::Binding::BeforeAll(order) => Binding::Lifecycle { stage: Stage::BeforeAll, order },
+        wit::Binding::AfterAll(order) => Binding::Lifecycle { stage: Stage::AfterAll, order },
         wit::Binding::Schedule(schedule) => {
             Binding::Schedule(domain::ScheduleBinding { name: schedule.name, crontab: schedule.crontab })
         }

@@ -9,7 +9,8 @@ use wasmtime::component::{ComponentExportIndex, ComponentNamedList, InstancePre,
 
 use crate::component::Component;
 use crate::contract::{
-    self, AssessResults, CheckResults, ProjectResults, RunParams, RunResults, WitHealthStatus, WitVerdict,
+    self, AssessResults, CheckResults, EnabledResults, ProjectResults, RunParams, RunResults, WitDecision,
+    WitHealthStatus, WitVerdict,
 };
 use crate::error::CallError;
 use crate::lane::Lane;
@@ -43,6 +44,7 @@ pub(crate) struct Linked {
 pub(crate) struct Exports {
     pub(crate) run: Option<ComponentExportIndex>,
     pub(crate) check: Option<ComponentExportIndex>,
+    pub(crate) enabled: Option<ComponentExportIndex>,
     pub(crate) project: Option<ComponentExportIndex>,
     pub(crate) assess: Option<ComponentExportIndex>,
 }
@@ -194,6 +196,19 @@ impl Prepared {
                 },
                 WitVerdict::Reject(reason) => Verdict::Reject { reason: shown(&reason, MESSAGE_BYTES) },
             })
+        })
+    }
+
+    /// Asks `check-enabled` for a reason why the module is not to run. It sees `log` and `instance` alone.
+    pub async fn why_disabled(&self, instance: &Arc<Instance>, values: &Value) -> CallOutcome<Option<String>> {
+        const EXPORT: &str = "check-enabled";
+        let text = values.to_string();
+        let access = Access::Instance(Arc::clone(instance));
+        let outcome = self.call::<_, EnabledResults>(EXPORT, self.linked.exports.enabled, access, (&text,)).await;
+        outcome.and_then(|(decision,)| match decision {
+            Ok(WitDecision::Enabled) => Ok(None),
+            Ok(WitDecision::Disabled(reason)) => Ok(Some(shown(&reason, MESSAGE_BYTES))),
+            Err(message) => Err(CallError::Refused { export: EXPORT, message: shown(&message, MESSAGE_BYTES) }),
         })
     }
 

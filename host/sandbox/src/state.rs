@@ -26,7 +26,7 @@ const FIELDS_MAX: usize = 64;
 pub(crate) enum Access {
     /// Everything of a run.
     Run(Arc<RunInput>),
-    /// Log, and for whom (`check-settings`).
+    /// Log, and for whom (`check-settings`, `check-enabled`).
     Instance(Arc<Instance>),
     /// Log alone (`describe`, `filter`, `assess-health`).
     Log,

@@ -172,6 +172,8 @@ pub(super) struct LoadedPackage {
     pub(super) components: BTreeMap<String, Arc<LinkedComponent>>,
     /// Components that judge settings.
     pub(super) checkers: Vec<Arc<LinkedComponent>>,
+    /// Components that decide whether the module runs.
+    pub(super) enablers: Vec<Arc<LinkedComponent>>,
     /// Components that judge health.
     pub(super) assessors: Vec<Arc<LinkedComponent>>,
     /// jq programs of its bindings.

@@ -22,7 +22,7 @@ use super::Context;
 use super::package::failure_of;
 
 /// Pause after the evaluator could not be loaded, in milliseconds.
-const RETRY_MS: u64 = 5_000;
+pub(super) const RETRY_MS: u64 = 5_000;
 
 /// The filters of the bindings of a package, each distinct program once.
 #[derive(Debug, Default)]
@@ -127,7 +127,7 @@ impl<'a> Patches<'a> {
 }
 
 /// A program, read in a thread that may be busy: reading one costs CPU time, and a turn in the evaluator is waited for.
-async fn compiled(sandbox: &Sandbox, turns: &Arc<Semaphore>, program: &str) -> Result<JqFilter, JqError> {
+pub(super) async fn compiled(sandbox: &Sandbox, turns: &Arc<Semaphore>, program: &str) -> Result<JqFilter, JqError> {
     let (sandbox, program, runtime) = (sandbox.clone(), program.to_owned(), tokio::runtime::Handle::current());
     let turn = turn(turns).await?;
     let reading = tokio::task::spawn_blocking(move || {
@@ -152,7 +152,7 @@ impl Jq for Patches<'_> {
 }
 
 /// All outputs of a program for an object.
-async fn evaluate(filter: &JqFilter, turns: &Arc<Semaphore>, object: &Value) -> Result<Vec<Value>, JqError> {
+pub(super) async fn evaluate(filter: &JqFilter, turns: &Arc<Semaphore>, object: &Value) -> Result<Vec<Value>, JqError> {
     let text = serde_json::to_vec(object).map_err(|error| JqError::BadInput { message: error.to_string() })?;
     let outputs = match filter.pick(&text) {
         Some(picked) => picked?,

@@ -8,8 +8,9 @@ use barbless_domain::event::{Failure, Loaded};
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
-use barbless_domain::package::Problem;
+use barbless_domain::package::{PackageType, Problem};
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::requirement::Platform;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
 use barbless_sandbox::{Verdict, World};
 use serde_json::Value;
@@ -102,10 +103,13 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
 /// Links the components of a package, and asks the grant for everything that they want.
 async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<LoadedPackage, Failure> {
     let Compiled { package, components } = compiled;
+    let id = &context.instance.id;
+    package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
     let grant = context.instance.grants.of(&package);
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
+    let mut enablers = Vec::new();
     let mut assessors = Vec::new();
     for (path, component) in &components {
         let at = |failure: Failure| Failure { message: format!("{path}: {}", failure.message), ..failure };
@@ -118,11 +122,22 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
             .prepare(component, &context.instance.id, &grant)
             .map_err(|error| at(Failure::new(error.reason(), crate::report::chain(&error)).hint(error.hint())))?;
         let linked = Arc::new(LinkedComponent { path: path.clone(), digest, prepared });
-        declarations.push(ComponentDeclarations {
-            component: path.clone(),
-            hooks: declared,
-            exports_filter: component.has(World::Filter),
-        });
+        let decides = component.has(World::CheckEnabled);
+        if decides {
+            if !id.is_module() || id.is_global() {
+                let failure = Failure::new("WrongExport", "check-enabled is asked of modules only");
+                return Err(at(failure.hint("remove it: applications have requirements, and global hooks always run")));
+            }
+            enablers.push(Arc::clone(&linked));
+        }
+        // To decide is work enough for a component.
+        if !(decides && declared.is_empty()) {
+            declarations.push(ComponentDeclarations {
+                component: path.clone(),
+                hooks: declared,
+                exports_filter: component.has(World::Filter),
+            });
+        }
         by_path.insert(path.clone(), Arc::clone(&linked));
         if component.has(World::AssessHealth) {
             assessors.push(Arc::clone(&linked));
@@ -138,6 +153,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         return Err(failure_of(&problems));
     }
     let hooks = Hooks::check(declarations).map_err(|problems| failure_of(&problems))?;
+    hooks.check_stages(id).map_err(|problems| failure_of(&problems))?;
     let hooks: Vec<Hook> = hooks.iter().cloned().collect();
     let components: BTreeMap<String, Arc<LinkedComponent>> = hooks
         .iter()
@@ -150,6 +166,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         hooks,
         components,
         checkers,
+        enablers,
         assessors,
         filters,
         deployed_settings: None,
@@ -254,6 +271,30 @@ pub(super) fn unmet_requirements(context: &Context) -> Vec<String> {
 fn unmet_by(context: &Context, package: &LoadedPackage) -> Vec<String> {
     let platform = context.services.platform.borrow().clone().seen_by(&package.package.manifest.name);
     package.package.manifest.requirements.unmet(&platform).iter().map(ToString::to_string).collect()
+}
+
+/// Why the package in force says that its module is not to run; nothing if it is.
+///
+/// What its hooks have set is left out, so that the answer does not depend on whether the module has run.
+pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Result<Vec<String>, Failure> {
+    let package = context.instance.current()?;
+    let mut reasons = Vec::new();
+    if package.enablers.is_empty() {
+        return Ok(reasons);
+    }
+    let settings = context.instance.data().wanted.clone();
+    let own = values_of(&package, settings, Patches::default(), None).map_err(|problems| failure_of(&problems))?;
+    let mut values = Value::clone(&own.computed().values);
+    values["global"] = platform.global();
+    let instance = Arc::new(context.instance.identity(&package.package));
+    for LinkedComponent { path, prepared, .. } in package.enablers.iter().map(Arc::as_ref) {
+        let reason = prepared.why_disabled(&instance, &values).await.answer.map_err(|error| {
+            Failure::new(error.reason(), format!("{path}: {}", crate::report::chain(&error)))
+                .hint("the module stays as it is until the component answers, or its ModuleConfig disables it")
+        })?;
+        reasons.extend(reason.map(|reason| format!("{path}: {reason}")));
+    }
+    Ok(reasons)
 }
 
 /// Checks the settings and computes the values.

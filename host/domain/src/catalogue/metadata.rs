@@ -6,7 +6,7 @@ use super::{VersionId, items};
 use crate::event::Failure;
 use crate::limits::PUBLISHED_BYTES;
 use crate::package::document::Document;
-use crate::package::{MANIFEST, Package, PackageSource, SETTINGS_SCHEMA};
+use crate::package::{MANIFEST, Package, PackageSource, PackageType, SETTINGS_SCHEMA};
 
 /// What changed in a version: lists `features` and `fixes`.
 pub const CHANGELOG: &str = "changelog.yaml";
@@ -14,8 +14,9 @@ pub const CHANGELOG: &str = "changelog.yaml";
 /// `packageMetadata` and `packageSchemas` of the status. A changelog that cannot be read is left out.
 ///
 /// # Errors
-/// `MetadataTooLarge` if they would not fit into an object.
+/// `MetadataTooLarge` if they would not fit into an object; `WrongPackageType` for a module.
 pub fn describe(package: &Package, changelog: Option<&[u8]>) -> Result<Value, Failure> {
+    package.expect_type(PackageType::Application)?;
     let manifest = &package.manifest;
     let written = document(package.source.get(MANIFEST));
     let mut metadata = json!({"description": manifest.descriptions, "stage": manifest.stage});

@@ -33,7 +33,7 @@ const ENDING: &str = ".yaml";
 const HOOKS_NAMED: usize = 20;
 
 /// Sections that hosts of other things than applications have.
-const NOT_OFFERED: [(&str, &str, &str); 5] = [
+const NOT_OFFERED: [(&str, &str, &str); 3] = [
     (
         "kubernetesValidating",
         "validating webhooks are not offered by this host: hooks answer no requests of the API server",
@@ -49,8 +49,6 @@ const NOT_OFFERED: [(&str, &str, &str); 5] = [
         "conversion webhooks are not offered by this host: hooks answer no requests of the API server",
         "remove it; serve one version, or convert in a Deployment of the package",
     ),
-    ("beforeAll", "global hooks are not offered by this host: a package is on its own", "use beforeHelm"),
-    ("afterAll", "global hooks are not offered by this host: a package is on its own", "use afterHelm"),
 ];
 
 /// What a configuration says of its hook.
@@ -209,7 +207,7 @@ impl<'a> Parser<'a> {
     }
 
     fn configuration(&mut self) -> Option<Configuration> {
-        const KNOWN: [&str; 12] = [
+        const KNOWN: [&str; 14] = [
             "configVersion",
             "settings",
             "onStartup",
@@ -217,6 +215,8 @@ impl<'a> Parser<'a> {
             "afterHelm",
             "beforeDeleteHelm",
             "afterDeleteHelm",
+            "beforeAll",
+            "afterAll",
             "schedule",
             "kubernetes",
             "kubernetesValidating",
@@ -234,7 +234,7 @@ impl<'a> Parser<'a> {
         if root.value.is_object() && !self.version(&root) {
             return None;
         }
-        if !self.reader.object_besides(&root, &KNOWN, &[LEGACY, "beforeAll", "afterAll"]) {
+        if !self.reader.object_besides(&root, &KNOWN, &[LEGACY]) {
             return None;
         }
         if root.value.get(LEGACY).is_some() {
@@ -248,9 +248,7 @@ impl<'a> Parser<'a> {
         }
         let rate_limit = self.member(&root, "settings").and_then(|node| self.settings(&node));
         let mut bindings = Vec::new();
-        for stage in
-            [Stage::OnStartup, Stage::BeforeHelm, Stage::AfterHelm, Stage::BeforeDeleteHelm, Stage::AfterDeleteHelm]
-        {
+        for stage in Stage::ALL {
             if let Some(order) = self.member(&root, stage.as_str()).and_then(|node| self.order(&node)) {
                 bindings.push(Binding::Lifecycle { stage, order });
             }

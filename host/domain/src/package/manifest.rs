@@ -1,7 +1,9 @@
-//! `package.yaml`.
+//! `package.yaml`, and the `module.yaml` of Deckhouse.
 //!
 //! Read by hand rather than by derive: all problems are to be reported at once, each with its place, and an unknown key
 //! with the known one that it resembles.
+
+mod module;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +11,9 @@ use semver::Version;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::Problem;
 use super::document::{Document, join};
 use super::reader::{At, Reader, nearest};
+use super::{MODULE_MANIFEST, Problem};
 use crate::grant::{Permission, Verb};
 use crate::identity::dns_label;
 use crate::requirement::{Constraint, ModuleGroup, ModuleRequirement, ModuleRequirements, Requirements, parse_version};
@@ -21,11 +23,11 @@ use crate::requirement::{Constraint, ModuleGroup, ModuleRequirement, ModuleRequi
 pub enum PackageType {
     /// Installed many times, in namespaces.
     Application,
-    /// A part of the platform. Known, but not installed by us.
+    /// A part of the platform. Installed once, for the whole cluster.
     Module,
 }
 
-/// `package.yaml`.
+/// `package.yaml` or `module.yaml`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
@@ -54,7 +56,7 @@ pub struct Manifest {
     pub permissions: Vec<Permission>,
     /// Order among modules; only for modules.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub weight: Option<i64>,
+    pub weight: Option<u32>,
     /// Only for modules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub critical: Option<bool>,
@@ -80,14 +82,14 @@ pub struct Disable {
 }
 
 impl Manifest {
-    /// Parses a manifest.
+    /// Parses a manifest; the name of the file says in which form.
     ///
     /// # Errors
     /// Malformed YAML or duplicate keys; otherwise all problems.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
         let document = Document::parse(file, text)?;
         let mut reader = Reader { document: &document, problems: Vec::new() };
-        let manifest = reader.manifest();
+        let manifest = if file == MODULE_MANIFEST { reader.module() } else { reader.manifest() };
         let Reader { mut problems, .. } = reader;
         problems.sort_by_key(|problem| (problem.line, problem.column));
         match manifest {
@@ -111,6 +113,16 @@ impl<'a> Reader<'a> {
         messages
     }
 
+    /// The document, if it is an object.
+    fn root(&mut self, known: &[&str]) -> Option<At<'a>> {
+        let root = At { pointer: String::new(), value: &self.document.value };
+        if root.value.is_null() {
+            self.report("MalformedYaml", "", "is empty", None);
+            return None;
+        }
+        self.object(&root, known).then_some(root)
+    }
+
     fn manifest(&mut self) -> Option<Manifest> {
         const KNOWN: [&str; 14] = [
             "apiVersion",
@@ -128,14 +140,7 @@ impl<'a> Reader<'a> {
             "critical",
             "versionCompatibilityRules",
         ];
-        let root = At { pointer: String::new(), value: &self.document.value };
-        if root.value.is_null() {
-            self.report("MalformedYaml", "", "is empty", None);
-            return None;
-        }
-        if !self.object(&root, &KNOWN) {
-            return None;
-        }
+        let root = self.root(&KNOWN)?;
         if let Some(node) = self.member(&root, "apiVersion")
             && self.text(&node).is_some_and(|version| version != "v1")
         {
@@ -162,12 +167,7 @@ impl<'a> Reader<'a> {
         if let Some(node) = self.member(&root, "versionCompatibilityRules") {
             self.compatibility(&node);
         }
-        let weight = self.member(&root, "weight").and_then(|node| {
-            if node.value.as_i64().is_none() {
-                self.bad_type(&node, "a whole number");
-            }
-            node.value.as_i64()
-        });
+        let weight = self.member(&root, "weight").and_then(|node| self.weight(&node));
         let critical = self.member(&root, "critical").and_then(|node| self.flag(&node));
         if package_type == Some(PackageType::Application) {
             for key in ["weight", "critical"] {
@@ -193,13 +193,21 @@ impl<'a> Reader<'a> {
         })
     }
 
+    fn weight(&mut self, node: &At<'a>) -> Option<u32> {
+        let weight = node.value.as_u64().and_then(|weight| u32::try_from(weight).ok());
+        if weight.is_none() {
+            self.report("BadValue", &node.pointer, format!("must be a whole number from 0 to {}", u32::MAX), None);
+        }
+        weight
+    }
+
     fn package_type(&mut self, node: &At<'a>) -> Option<PackageType> {
         match self.text(node)?.as_str() {
             "Application" => Some(PackageType::Application),
             "Module" => Some(PackageType::Module),
             other => {
                 let message = format!("'{other}' is no type of package");
-                self.report("BadValue", &node.pointer, message, Some("use 'Application'".to_owned()));
+                self.report("BadValue", &node.pointer, message, Some("use 'Application' or 'Module'".to_owned()));
                 None
             }
         }

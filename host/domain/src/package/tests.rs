@@ -261,7 +261,10 @@ fn problems_of_all_files_are_reported() {
         ]
     );
     let module = PackageSource::new().with("package.yaml", &MINIMAL.replace("Application", "Module"));
-    assert_eq!(Package::load(module).unwrap_err()[0].reason, "PackageTypeUnsupported");
+    assert_eq!(
+        Package::load(module).unwrap().expect_type(PackageType::Application).unwrap_err().reason,
+        "WrongPackageType"
+    );
     let mut binary = PackageSource::new();
     binary.insert("package.yaml", vec![b'a', 0xff]).unwrap();
     assert_eq!(

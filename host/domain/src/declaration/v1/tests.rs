@@ -638,7 +638,6 @@ hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: its queue is 'a/sync', that 
 hooks/bindings/shop.yaml:21:3: kubernetes[2].group: the name 'a b' of the group may hold letters, digits, '-', '_', '.' and '/' only
 hooks/bindings/shop.yaml:22:3: kubernetes[2].allowFailure: allowFailure is true, that of schedule[0] is false: a hook has one policy [split the hook into one that may fail and one that may not]
 hooks/bindings/shop.yaml:23:1: onKubernetesEvent: is a key of the v0 form, which is not read [use `kubernetes`]
-hooks/bindings/shop.yaml:24:1: beforeAll: global hooks are not offered by this host: a package is on its own [use beforeHelm]
 "#;
 
 #[test]

@@ -1,0 +1,185 @@
+//! What the folder of a platform means: names and weights of its modules, and which of them a bundle enables.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::{Module, values_key};
+use crate::identity::{ApplicationId, dns_label};
+use crate::package::document::{Document, join};
+use crate::package::reader::{At, Reader};
+use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageType, Problem};
+use crate::requirement::Requirements;
+
+/// The folder of the global hooks.
+pub const GLOBAL_HOOKS: &str = "global-hooks";
+/// The folder of the modules.
+pub const MODULES: &str = "modules";
+/// Weight of a module whose manifest has none.
+const WEIGHT_DEFAULT: u32 = 900;
+/// Weight of a module that has neither a manifest nor a numeric prefix.
+const WEIGHT_BARE: u32 = 100;
+/// The entry for the editions that have none of their own.
+const ANY_EDITION: &str = "_default";
+
+/// The files of a platform.
+#[derive(Debug, Clone, Default)]
+pub struct Files {
+    /// Those of `global-hooks/`.
+    pub global: PackageSource,
+    /// Those of each folder in `modules/`, by its name.
+    pub modules: BTreeMap<String, PackageSource>,
+    /// Those of [`switch_files`] that are there.
+    pub switches: PackageSource,
+}
+
+/// A platform of which everything but its components and templates has been checked.
+#[derive(Debug, Clone)]
+pub struct Folder {
+    /// The global hooks and the schemas of the global values.
+    pub global: Arc<Package>,
+    /// By weight, then by name.
+    pub modules: Vec<(Module, Arc<Package>)>,
+}
+
+impl Folder {
+    /// Reads and checks a platform.
+    ///
+    /// # Errors
+    /// All problems, with paths from the folder of the platform.
+    pub fn load(files: Files, bundle: &str, edition: Option<&str>) -> Result<Self, Vec<Problem>> {
+        let mut problems = Vec::new();
+        let switches = switches(&files.switches, bundle, &mut problems);
+        let global = within(GLOBAL_HOOKS, global(files.global), &mut problems);
+        let mut modules = Vec::new();
+        let mut taken = BTreeMap::new();
+        for (folder, source) in files.modules {
+            let path = format!("{MODULES}/{folder}");
+            let unwritten = source.manifest_file().is_none().then(|| split(&folder).0);
+            let Some(package) = within(&path, module(&folder, source), &mut problems) else { continue };
+            let manifest = &package.manifest;
+            let key = values_key(&manifest.name);
+            if let Some(other) = taken.insert(key.clone(), path.clone()) {
+                let message = format!("the name '{}' ('{key}' in values) is taken by {other}", manifest.name);
+                problems.push(Problem::new("DuplicateModule", &path, "", message).hint("rename or remove one of them"));
+            }
+            let entries = || edition.into_iter().chain([ANY_EDITION]).filter_map(|name| manifest.editions.get(name));
+            let bundles = entries().map(|entry| &entry.enabled_in_bundles).find(|bundles| !bundles.is_empty());
+            let listed = bundles.into_iter().flatten().any(|name| name.eq_ignore_ascii_case(bundle));
+            let module = Module {
+                name: manifest.name.clone(),
+                version: manifest.version.clone(),
+                weight: unwritten.or(manifest.weight.filter(|weight| *weight > 0)).unwrap_or(WEIGHT_DEFAULT),
+                critical: manifest.critical.unwrap_or_default(),
+                requirements: manifest.requirements.clone(),
+                available: entries().next().map_or(manifest.editions.is_empty(), |entry| entry.available),
+                in_bundle: switches.get(&key).copied().unwrap_or(listed),
+                has_crds: package.source.below("crds/").next().is_some(),
+            };
+            modules.push((module, Arc::new(package)));
+        }
+        modules.sort_by_key(|(module, _)| (module.weight, module.name.clone()));
+        match global {
+            Some(global) if problems.is_empty() => Ok(Self { global: Arc::new(global), modules }),
+            _ => Err(problems),
+        }
+    }
+}
+
+/// The files whose keys `<camelCaseName>Enabled` say what a bundle enables; the later one wins.
+#[must_use]
+pub fn switch_files(bundle: &str) -> [String; 2] {
+    [format!("{MODULES}/values.yaml"), format!("{MODULES}/values-{}.yaml", bundle.to_lowercase())]
+}
+
+/// The files of a module with a manifest: without one of its own it is named after its folder.
+#[must_use]
+pub fn with_manifest(folder: &str, source: PackageSource) -> PackageSource {
+    match source.manifest_file() {
+        Some(_) => source,
+        None => source.with(MODULE_MANIFEST, &json!({"name": split(folder).1}).to_string()),
+    }
+}
+
+/// Weight and name of a folder such as `040-node-manager`.
+fn split(folder: &str) -> (u32, &str) {
+    let prefixed = folder.split_once('-').and_then(|(prefix, name)| Some((prefix.parse().ok()?, name)));
+    prefixed.unwrap_or((WEIGHT_BARE, folder))
+}
+
+fn module(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> {
+    if source.iter().next().is_none() {
+        return Err(vec![
+            Problem::new("EmptyModule", "", "", "has no files").hint("check the mount, or remove the folder"),
+        ]);
+    }
+    let file = source.manifest_file().unwrap_or_default();
+    let bad = |message: String| vec![Problem::new("BadName", file, "", message).hint("rename the module")];
+    if file.is_empty() {
+        dns_label("module name", split(folder).1).map_err(|error| bad(error.to_string()))?;
+    }
+    let package = package(folder, source)?;
+    let id = ApplicationId::module(MODULES, &package.manifest.name).map_err(|error| bad(error.to_string()))?;
+    if id.is_global() {
+        return Err(bad(format!("the name 'global' stands for {GLOBAL_HOOKS}/")));
+    }
+    Ok(package)
+}
+
+fn global(source: PackageSource) -> Result<Package, Vec<Problem>> {
+    let file = source.manifest_file().unwrap_or_default();
+    let package = package(ApplicationId::GLOBAL, source)?;
+    let mut problems = Vec::new();
+    if package.manifest.name != ApplicationId::GLOBAL {
+        problems.push(Problem::new("BadName", file, "/name", "must be 'global'"));
+    }
+    if package.manifest.requirements != Requirements::default() {
+        let problem = Problem::new("BadValue", file, "/requirements", "global hooks always run");
+        problems.push(problem.hint("give the requirements to the modules that have them"));
+    }
+    if package.has_chart || package.source.below("crds/").next().is_some() {
+        let problem = Problem::new("GlobalChart", "", "", "global hooks have no release");
+        problems.push(problem.hint("move Chart.yaml, templates/ and crds/ into a critical module"));
+    }
+    if problems.is_empty() { Ok(package) } else { Err(problems) }
+}
+
+fn package(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> {
+    let package = Package::load(with_manifest(folder, source))?;
+    match package.expect_type(PackageType::Module) {
+        Ok(()) => Ok(package),
+        Err(wrong) => {
+            Err(vec![Problem { hint: wrong.hint, ..Problem::new(&wrong.reason, MANIFEST, "/type", wrong.message) }])
+        }
+    }
+}
+
+/// Keeps the problems of a package under the path of its folder.
+fn within(path: &str, loaded: Result<Package, Vec<Problem>>, problems: &mut Vec<Problem>) -> Option<Package> {
+    let moved = |problem: Problem| Problem { file: format!("{path}/{}", problem.file), ..problem };
+    loaded.map_err(|more| problems.extend(more.into_iter().map(moved))).ok()
+}
+
+/// The switches by key of the module. One for a module that is not there is no error: editions share these files.
+fn switches(files: &PackageSource, bundle: &str, problems: &mut Vec<Problem>) -> BTreeMap<String, bool> {
+    let mut switches = BTreeMap::new();
+    for file in switch_files(bundle) {
+        let Some(text) = files.text(&file) else { continue };
+        let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(&file, text));
+        let document = document.map_err(|more| problems.extend(more)).ok();
+        let Some(document) = document.filter(|document| !document.value.is_null()) else { continue };
+        let mut reader = Reader::new(&document);
+        for (key, value) in reader.map(&At { pointer: String::new(), value: &document.value }).into_iter().flatten() {
+            let node = At { pointer: join("", key), value };
+            if let Some(module) = key.strip_suffix("Enabled").filter(|module| !module.contains('-')) {
+                switches.extend(reader.flag(&node).map(|on| (module.to_owned(), on)));
+            } else {
+                let hint = format!("other values belong in values.yaml of their module, or of {GLOBAL_HOOKS}/");
+                reader.report("UnknownKey", &node.pointer, "is not of the form <camelCaseName>Enabled", Some(hint));
+            }
+        }
+        problems.extend(reader.problems);
+    }
+    switches
+}

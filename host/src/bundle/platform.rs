@@ -1,0 +1,86 @@
+//! Reads the folder of a platform: `global-hooks/` and `modules/`.
+
+use std::path::{Path, PathBuf};
+
+use barbless_domain::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
+pub use barbless_domain::module::folder::Folder;
+use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, switch_files};
+use barbless_domain::package::Problem;
+
+use crate::driver::failure_of;
+use crate::report::{Exit, Report};
+
+/// Reads and checks a platform.
+///
+/// # Errors
+/// All problems of all modules. A platform is never read in part: a module that is left out would be uninstalled.
+pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, Report> {
+    let mut files = Files::default();
+    let mut problems = Vec::new();
+    let mut bytes = 0;
+    for path in packages(dir)? {
+        let Ok(source) = super::read(&path).map_err(|report| problems.push(problem(report))) else { continue };
+        bytes += source.iter().map(|(_, file)| file.len()).sum::<usize>();
+        if bytes > PLATFORM_BYTES {
+            let message = format!("its modules have more than {PLATFORM_BYTES} bytes");
+            return Err(Report::new("PlatformTooLarge", message).at(dir.display().to_string()));
+        }
+        if path == dir.join(GLOBAL_HOOKS) {
+            files.global = source;
+        } else {
+            files.modules.insert(path.file_name().unwrap_or_default().to_string_lossy().into_owned(), source);
+        }
+    }
+    for file in switch_files(bundle).iter().filter(|file| is_there(&dir.join(file))) {
+        let path = dir.join(file);
+        match super::read_bounded(&path, super::FILE_BYTES) {
+            Ok(bytes) => problems.extend(files.switches.insert(file, bytes).err()),
+            Err(report) => problems.push(problem(report.at(path.display().to_string()))),
+        }
+    }
+    match Folder::load(files, bundle, edition) {
+        Ok(folder) if problems.is_empty() => Ok(folder),
+        loaded => {
+            let on_disk = |problem: Problem| Problem { file: dir.join(&problem.file).display().to_string(), ..problem };
+            problems.extend(loaded.err().into_iter().flatten().map(on_disk));
+            Err(failure_of(&problems).into())
+        }
+    }
+}
+
+/// The folders of the global hooks, if there are any, and of the modules.
+pub(crate) fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
+    let modules = dir.join(MODULES);
+    let place = modules.display().to_string();
+    let none = |why: String| {
+        let hint = "give the folder that holds modules/NAME/; if it is a mount, check the volume";
+        Report::new("NoModules", why).at(&place).hint(hint).exit(Exit::NotFound)
+    };
+    let mut found = Vec::new();
+    for entry in modules.read_dir().map_err(|error| none(error.to_string()))? {
+        let entry = entry.map_err(|error| none(error.to_string()))?;
+        // A link that leads nowhere counts, and fails when it is read.
+        if !super::is_hidden(&entry.file_name().to_string_lossy()) && !entry.path().is_file() {
+            found.push(entry.path());
+        }
+        if found.len() > MODULES_PER_PLATFORM {
+            return Err(Report::new("TooManyModules", format!("more than {MODULES_PER_PLATFORM} modules")).at(&place));
+        }
+    }
+    if found.is_empty() {
+        return Err(none("there is no module".to_owned()));
+    }
+    found.extend(Some(dir.join(GLOBAL_HOOKS)).filter(|path| is_there(path)));
+    found.sort();
+    Ok(found)
+}
+
+/// What cannot be looked at is not taken for absent.
+fn is_there(path: &Path) -> bool {
+    !path.symlink_metadata().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+}
+
+fn problem(report: Report) -> Problem {
+    let Report { code: reason, message, place, hint, exit: _ } = report;
+    Problem { reason, file: place.unwrap_or_default(), line: None, column: None, path: String::new(), message, hint }
+}
