@@ -22,6 +22,7 @@ use crate::metrics::Registration;
 use crate::notice::Notice;
 
 mod bindings;
+mod definitions;
 mod health;
 mod hooks;
 pub(crate) mod inspect;

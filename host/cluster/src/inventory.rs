@@ -144,7 +144,7 @@ impl Cluster {
         for reference in references {
             by_kind.entry((&reference.gvk, &reference.namespace)).or_default().push(reference);
         }
-        let labels = format!("{INSTANCE_LABEL}={}", application.name());
+        let labels = format!("{INSTANCE_LABEL}={}", application.label());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
         let lists: Vec<BoxFuture<'_, Result<Vec<ObjectRef>, Error>>> = by_kind
             .into_iter()
@@ -251,7 +251,7 @@ impl Cluster {
             let text = format!("orphan kind {kind} is skipped: it cannot be listed or deleted");
             return report.say(PurgeLevel::Warn, application, text);
         }
-        let labels = format!("{INSTANCE_LABEL}={}", application.name());
+        let labels = format!("{INSTANCE_LABEL}={}", application.label());
         let objects = match self.list_in(resource, Some(application.namespace()), &labels, true).await {
             Ok(objects) => objects,
             Err(error) => {

@@ -87,7 +87,8 @@ impl Cluster {
     ///
     /// # Guarantees
     /// An object of another application, a release record or an object outside the application's namespace is not
-    /// changed, whatever the operation says. A patch cannot change name, namespace or uid. Owner references lead to
+    /// changed, whatever the operation says; which namespaces a module reaches is up to its grant.
+    /// A patch cannot change name, namespace or uid. Owner references lead to
     /// existing owners in the same namespace.
     ///
     /// # Assumptions
@@ -157,7 +158,7 @@ fn settle(application: &ApplicationId, operation: &mut Operation, scope: Scope) 
     if target.namespace.is_empty() {
         expected.clone_into(&mut target.namespace);
     }
-    if target.namespace != expected {
+    if target.namespace != expected && (scope == Scope::Cluster || !application.may_enter(&target.namespace)) {
         let message = format!("the hooks of this application may only name namespace {expected:?}");
         return Err(Refusal::bad("ForeignNamespace", message));
     }
@@ -323,7 +324,7 @@ impl Work<'_> {
             && label(&object, INSTANCE_LABEL).is_none()
         {
             // An apply that no longer names the label would take it off, and the object would be nobody's.
-            set_label(&mut object, INSTANCE_LABEL, self.application.name());
+            set_label(&mut object, INSTANCE_LABEL, &self.application.label());
         }
         match &live {
             // With the version that was looked at, a foreign object that took its place meanwhile is not touched.
@@ -460,7 +461,9 @@ impl Work<'_> {
             return Err(bad("it has another uid".to_owned()));
         }
         match label(&found, INSTANCE_LABEL) {
-            Some(other) if other != self.application.name() => Err(bad(format!("it belongs to application {other:?}"))),
+            Some(other) if other != self.application.label() => {
+                Err(bad(format!("it belongs to application {other:?}")))
+            }
             _ => Ok(()),
         }
     }

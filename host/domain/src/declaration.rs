@@ -237,6 +237,7 @@ impl Hooks {
             kinds: kinds.into_iter().collect(),
             verbs: vec![Verb::Watch],
             names,
+            namespaces: None,
             cluster: false,
         };
         needed.into_iter().map(permission).collect()

@@ -14,6 +14,10 @@
 //! admissionregistration.k8s.io and apiregistration.k8s.io has to name the group and the kind: who may write these may
 //! give rights to others. Workload kinds are ordinary kinds, but a Pod runs with the rights of any ServiceAccount of its
 //! namespace; only admission in the cluster bounds what it may be.
+//!
+//! **Modules** reach the namespaces that a permission lists. No pattern with `*` stands for the namespace of the operator,
+//! nor for the Namespace objects of that and of the one that modules share. What a wide watch or list brings all the same
+//! passes [`sees`], which also hides release records.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -27,11 +31,16 @@ use crate::operation::{Action, Operation};
 mod kinds;
 mod object;
 mod patch;
+mod reach;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use kinds::{is_host_kind, is_host_plural};
 pub use object::{allows_object, check_result};
+pub(crate) use object::{has_host_label, is_record};
 pub use patch::check_patch;
+pub use reach::sees;
+use reach::{Place, Wanted};
 
 /// Label that says to which application an object belongs.
 pub const INSTANCE_LABEL: &str = "packages.deckhouse.io/instance";
@@ -146,27 +155,13 @@ pub struct Permission {
     /// Names, with `*` for any text; absent allows all names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub names: Option<Vec<String>>,
-    /// Cluster-scoped kinds too. Without it only objects in the namespace of the application are meant.
+    /// Namespaces, with `*` for any text; absent for the one that modules share. An application gets nothing by a line that
+    /// does not match its own, and never another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespaces: Option<Vec<String>>,
+    /// Cluster-scoped kinds too. Without it only objects in namespaces are meant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cluster: bool,
-}
-
-impl Permission {
-    fn covers(&self, verb: Verb, gvk: &Gvk, name: Option<&str>, cluster: bool) -> bool {
-        let wildcard = !kinds::gives_rights(gvk);
-        let listed =
-            |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
-        self.verbs.contains(&verb)
-            && (self.cluster || !cluster)
-            && listed(&self.api_groups, &gvk.group)
-            && listed(&self.kinds, &gvk.kind)
-            && match (&self.names, name) {
-                (None, _) => true,
-                (Some(patterns), Some(name)) => patterns.iter().any(|pattern| matches_glob(pattern, name)),
-                // A watch of all names needs a permission for all names.
-                (Some(patterns), None) => patterns.iter().any(|pattern| pattern == "*"),
-            }
-    }
 }
 
 /// Matches a name against a pattern in which `*` stands for any text.
@@ -193,19 +188,26 @@ pub struct Grant {
     pub interfaces: BTreeSet<Interface>,
     /// What may be done to which objects.
     pub permissions: Vec<Permission>,
+    /// The namespace of the operator, which no wildcard stands for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator_namespace: Option<String>,
 }
 
 impl Grant {
     /// Nothing at all, apart from asking.
     #[must_use]
     pub fn none() -> Self {
-        Self { interfaces: BTreeSet::from([Interface::PatchCollector]), permissions: Vec::new() }
+        Self {
+            interfaces: BTreeSet::from([Interface::PatchCollector]),
+            permissions: Vec::new(),
+            operator_namespace: None,
+        }
     }
 
     /// All interfaces, none of which reaches the cluster, and the given permissions.
     #[must_use]
     pub fn with(permissions: Vec<Permission>) -> Self {
-        Self { interfaces: Interface::ALL.into_iter().collect(), permissions }
+        Self { interfaces: Interface::ALL.into_iter().collect(), permissions, operator_namespace: None }
     }
 }
 
@@ -229,6 +231,8 @@ pub enum Request<'a> {
         gvk: &'a Gvk,
         /// The names it selects; empty for all.
         names: &'a [String],
+        /// The namespaces it names; empty for that of an application, and for all of a module.
+        namespaces: &'a [String],
         /// Where they live.
         scope: Scope,
     },
@@ -309,14 +313,12 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
                 )
             }
         }
-        Request::Watch { gvk, names, scope } => {
-            let cluster = scope == Scope::Cluster || kinds::is_cluster_scoped(gvk);
-            let covered = |name| grant.permissions.iter().any(|line| line.covers(Verb::Watch, gvk, name, cluster));
+        Request::Watch { gvk, names, namespaces, scope } => {
             let what = format!("watch of {gvk}");
             if let Some(why) = kinds::malformed(gvk) {
                 return deny("BadBinding", &what, why, "write apiVersion and kind as the API server does");
             }
-            if let Some(own) = kinds::forbidden(gvk) {
+            if let Some(own) = kinds::forbidden(application, gvk) {
                 return deny("HostObject", &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {
@@ -327,15 +329,20 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
             if let Some(why) = names.iter().find_map(|name| bad_name(name)) {
                 return deny("BadBinding", &what, why, "use the names of objects");
             }
-            let missing = if names.is_empty() {
-                (!covered(None)).then_some("*")
-            } else {
-                names.iter().map(String::as_str).find(|name| !covered(Some(name)))
-            };
-            match missing {
-                None => Decision::Allow,
-                Some(name) => not_granted(&what, Verb::Watch, gvk, name, cluster),
+            if let Some(namespace) = namespaces.iter().find(|it| !application.may_enter(it)) {
+                return out_of_reach(application, &what, namespace);
             }
+            let places = match namespaces {
+                _ if scope == Scope::Cluster || kinds::is_cluster_scoped(gvk) => vec![Place::Cluster],
+                [] if application.is_module() => vec![Place::AllNamespaces],
+                [] => vec![Place::Namespace(application.namespace())],
+                named => named.iter().map(|it| Place::Namespace(it)).collect(),
+            };
+            let names = || names.iter().map(|name| Some(name.as_str())).chain(names.is_empty().then_some(None));
+            let mut wanted = places
+                .into_iter()
+                .flat_map(|place| names().map(move |name| Wanted { application, verb: Verb::Watch, gvk, name, place }));
+            wanted.find(|it| !it.is_in(grant)).map_or(Decision::Allow, |it| it.not_granted(grant, &what))
         }
         Request::Read { gvk, namespace, name, scope } => {
             let what = match name {
@@ -343,9 +350,10 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
                 None => format!("list of {gvk}"),
             };
             let names: Vec<String> = name.map(str::to_owned).into_iter().collect();
-            let request = Request::Watch { gvk, names: &names, scope };
-            let outside = scope == Scope::Namespaced && namespace != application.namespace();
-            if outside {
+            let namespaced = scope == Scope::Namespaced;
+            let namespaces = Vec::from_iter((namespaced && !namespace.is_empty()).then(|| namespace.to_owned()));
+            let request = Request::Watch { gvk, names: &names, namespaces: &namespaces, scope };
+            if namespaced && !application.is_module() && namespace != application.namespace() {
                 let own = application.namespace();
                 let why = format!("templates see only their namespace '{own}'");
                 return deny("ForeignNamespace", &what, why, "look up objects of the namespace of the application");
@@ -361,12 +369,17 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
 
 /// May the templates of a package have this object? The host applies what they render with its own rights, so they may
 /// not hand these on: kinds that give rights need a permission with `apply` that names them, as for hooks; credentials
-/// and the objects of the host are refused.
+/// and the objects of the host are refused. Outside of the own namespace every kind needs `apply`.
 #[must_use]
-pub fn allows_rendered(grant: &Grant, target: &ObjectRef, object: &serde_json::Value) -> Decision {
+pub fn allows_rendered(
+    application: &ApplicationId,
+    grant: &Grant,
+    target: &ObjectRef,
+    object: &serde_json::Value,
+) -> Decision {
     let gvk = &target.gvk;
     let what = format!("rendered {target}");
-    if let Some(why) = kinds::forbidden(gvk).filter(|_| gvk.group != "apiextensions.k8s.io") {
+    if let Some(why) = kinds::forbidden(application, gvk).filter(|_| gvk.group != "apiextensions.k8s.io") {
         return deny("HostObject", &what, why, "take the object out of the templates");
     }
     if gvk.group.is_empty()
@@ -375,11 +388,12 @@ pub fn allows_rendered(grant: &Grant, target: &ObjectRef, object: &serde_json::V
     {
         return deny("Credentials", &what, "the Secret asks for a token of a ServiceAccount", "use a projected volume");
     }
-    let cluster = target.namespace.is_empty();
-    if kinds::gives_rights(gvk)
-        && !grant.permissions.iter().any(|line| line.covers(Verb::Apply, gvk, Some(&target.name), cluster))
-    {
-        return not_granted(&what, Verb::Apply, gvk, &target.name, cluster);
+    if object::refers_to_record(application, object) {
+        return deny("HostObject", &what, "the object refers to a release record", "use a Secret of the module");
+    }
+    let wanted = Wanted::apply(application, target);
+    if (kinds::gives_rights(gvk) || target.namespace != application.namespace()) && !wanted.is_in(grant) {
+        return wanted.not_granted(grant, &what);
     }
     Decision::Allow
 }
@@ -387,23 +401,18 @@ pub fn allows_rendered(grant: &Grant, target: &ObjectRef, object: &serde_json::V
 /// May the templates of a package have this object of the cluster? Only with a permission for the whole cluster with the
 /// verb `apply`.
 #[must_use]
-pub fn allows_in_cluster(grant: &Grant, target: &ObjectRef) -> bool {
-    grant.permissions.iter().any(|line| line.covers(Verb::Apply, &target.gvk, Some(&target.name), true))
+pub fn allows_in_cluster(application: &ApplicationId, grant: &Grant, target: &ObjectRef) -> bool {
+    Wanted { place: Place::Cluster, ..Wanted::apply(application, target) }.is_in(grant)
 }
 
-fn not_granted(what: &str, verb: Verb, gvk: &Gvk, name: &str, cluster: bool) -> Decision {
-    let group = if gvk.group.is_empty() { "\"\"" } else { &gvk.group };
-    let cluster = if cluster { ", cluster: true" } else { "" };
-    deny(
-        "NotGranted",
-        &what,
-        format!("'{}' on {} {name:?} is not granted", verb.as_str(), gvk.kind),
-        format!(
-            "add to permissions and grant: {{apiGroups: [{group}], kinds: [{}], verbs: [{}]{cluster}}}",
-            gvk.kind,
-            verb.as_str()
-        ),
-    )
+/// The answer about a namespace that no grant opens.
+fn out_of_reach(application: &ApplicationId, what: &impl fmt::Display, namespace: &str) -> Decision {
+    if application.is_module() {
+        let why = format!("{namespace:?} is not the name of a namespace");
+        return deny("BadNamespace", what, why, "use at most 63 lower-case letters, digits and '-'");
+    }
+    let why = format!("the hooks of this application may only name namespace '{}'", application.namespace());
+    deny("ForeignNamespace", what, why, "leave the namespace empty")
 }
 
 fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Operation, scope: Scope) -> Decision {
@@ -411,7 +420,7 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
     if let Some(why) = kinds::malformed(&target.gvk) {
         return deny("BadOperation", operation, why, "write apiVersion and kind as the API server does");
     }
-    if let Some(own) = kinds::forbidden(&target.gvk) {
+    if let Some(own) = kinds::forbidden(application, &target.gvk) {
         return deny("HostObject", operation, own, "hooks cannot change the objects of the host itself");
     }
     let cluster = scope == Scope::Cluster || kinds::is_cluster_scoped(&target.gvk);
@@ -423,14 +432,12 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
             "leave the namespace empty",
         );
     }
-    if !cluster && !target.namespace.is_empty() && target.namespace != application.namespace() {
-        return deny(
-            "ForeignNamespace",
-            operation,
-            format!("the hooks of this application may only name namespace '{}'", application.namespace()),
-            "leave the namespace empty",
-        );
-    }
+    let place = match target.namespace.as_str() {
+        _ if cluster => Place::Cluster,
+        "" => Place::Namespace(application.namespace()),
+        named if application.may_enter(named) => Place::Namespace(named),
+        named => return out_of_reach(application, operation, named),
+    };
     if let Some(why) = bad_name(&target.name) {
         return deny("BadOperation", operation, why, "use the name of an object");
     }
@@ -452,9 +459,9 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         Action::Delete { .. } => &[Verb::Delete],
     };
     for &verb in verbs {
-        let name = target.name.as_str();
-        if !grant.permissions.iter().any(|line| line.covers(verb, &target.gvk, Some(name), cluster)) {
-            return not_granted(&operation.to_string(), verb, &target.gvk, name, cluster);
+        let wanted = Wanted { application, verb, gvk: &target.gvk, name: Some(&target.name), place };
+        if !wanted.is_in(grant) {
+            return wanted.not_granted(grant, operation);
         }
     }
     match &operation.action {

@@ -56,6 +56,8 @@ impl ApplicationId {
     pub const MODULE_NAME_MAX: usize = 53;
     /// The module that holds the global hooks and the global values.
     pub const GLOBAL: &str = "global";
+    /// What stands before the name of a module in the instance label. No name of an application has a dot.
+    pub const MODULE_PREFIX: &str = "module.";
 
     /// Makes an id of valid parts.
     ///
@@ -94,6 +96,18 @@ impl ApplicationId {
     #[must_use]
     pub fn is_module(&self) -> bool {
         self.module
+    }
+
+    /// Value of the instance label on its objects and release records.
+    #[must_use]
+    pub fn label(&self) -> String {
+        if self.module { format!("{}{}", Self::MODULE_PREFIX, self.name) } else { self.name.clone() }
+    }
+
+    /// Whether a grant can let it into a namespace: an application never leaves its own.
+    #[must_use]
+    pub fn may_enter(&self, namespace: &str) -> bool {
+        namespace == self.namespace || (self.module && dns_label("namespace", namespace).is_ok())
     }
 
     /// Whether it stands for the global hooks.

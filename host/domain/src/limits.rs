@@ -160,6 +160,8 @@ pub const WATCH_QUIET: Duration = Duration::from_secs(150);
 pub const CLOCK_SET_BACK: Duration = Duration::from_secs(60);
 /// How long one apply of a release may wait for readiness.
 pub const APPLY_DEADLINE: Duration = Duration::from_secs(30 * 60);
+/// Time for the definitions of a module to be applied and established: seconds as a rule, and other modules wait.
+pub const DEFINITIONS_DEADLINE: Duration = Duration::from_secs(120);
 /// How long one removal of a release waits before it fails and is repeated.
 pub const UNINSTALL_DEADLINE: Duration = Duration::from_secs(5 * 60);
 /// How many resources a time-out names.

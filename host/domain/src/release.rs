@@ -35,7 +35,7 @@ pub mod tracking;
 mod unchanged;
 
 pub use accept::belongs_to_host;
-pub use definition::{UnsafeDefinition, check_definition};
+pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
 pub use digest::digest;
 pub use directives::{
     BadAnnotation, Dependency, DependencyState, Directives, External, Ownership, Phase, ResourcePolicy,
@@ -57,6 +57,8 @@ use graph::{Graph, sort_for_install, sort_for_removal};
 pub const HERITAGE_LABEL: &str = "heritage";
 /// Value of [`HERITAGE_LABEL`].
 pub const HERITAGE: &str = "deckhouse";
+/// Label with the name of a module on what it brings, as in Deckhouse. It informs; the instance label decides.
+pub const MODULE_LABEL: &str = "module";
 /// Label of the objects of an application whose resources are left alone.
 pub const MAINTENANCE_LABEL: &str = "maintenance.deckhouse.io/no-resource-reconciliation";
 /// Annotation with `<namespace>.<name>` on cluster-scoped objects, where the name in the instance label
@@ -345,7 +347,7 @@ impl fmt::Display for Refused {
 ///
 /// `scope_of` says where objects of a kind live, and nothing for a kind that is not served; a kind that the release
 /// itself defines need not be served yet. `cluster_allowed` says whether the release may have this cluster-scoped
-/// object.
+/// object. A module may name any namespace here: [`crate::grant::allows_rendered`] judges the objects of the plan.
 ///
 /// # Errors
 /// [`Refused`] with all problems: objects without apiVersion, kind or a proper name, objects that belong to the host,

@@ -7,6 +7,9 @@
 //! The whole document is checked after every change of any layer, before anything is accepted: a bad default is found
 //! when it is loaded, not when some hook happens to change something else. A hook can neither change a setting nor hide
 //! one: whatever the schema of the settings has at its root belongs to the user.
+//!
+//! A module also has `/global`. It lies over all layers and is none of them: no schema of the module sees it, no hook
+//! changes it, and it is not among the changes that are stored.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +18,17 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
+use crate::module::values_key;
 use crate::package::document::{join, segments};
-use crate::package::{Package, Problem, hex, kind};
+use crate::package::{Package, PackageType, Problem, hex, kind};
 use crate::run::ValuesChange;
 
 /// What settings are called in problems.
 pub const SETTINGS: &str = "spec.settings";
 /// What values are called in problems.
 pub const VALUES: &str = "values";
+/// Key of the global values in the values of a module.
+pub const GLOBAL: &str = "global";
 /// Key of the values that lists kinds of objects to be purged.
 pub const ORPHAN_RESOURCES: &str = "orphanResources";
 /// Stored changes of one application. A hook that needs more should set one object in place of its members.
@@ -196,7 +202,9 @@ pub fn compute(
     let settings = effective_settings(package, settings, previous.map(|previous| &*previous.settings))?;
     let mut values = base(package, &settings)?;
     patches.apply(&mut values);
-    check(package, &values, previous.map(|previous| &*previous.values), values_bytes)?;
+    let old = previous.map(|previous| &*previous.values);
+    let old_own = old.filter(|_| is_module(package)).map(without_global);
+    check(package, &values, old_own.as_ref().or(old), values_bytes)?;
     Ok(computed(Arc::new(settings), values))
 }
 
@@ -235,12 +243,53 @@ pub fn effective_settings(
 
 /// All layers but the changes by hooks.
 fn base(package: &Package, settings: &Value) -> Result<Value, Vec<Problem>> {
-    let mut values = Value::Object(package.static_values.clone());
+    let mut values = static_values(package);
     merge(&mut values, settings);
     if let Some(schema) = &package.values_schema {
         schema.fill_defaults(VALUES, &mut values)?;
     }
     Ok(values)
+}
+
+fn is_module(package: &Package) -> bool {
+    package.manifest.package_type == PackageType::Module
+}
+
+/// The lowest layer. A module may have it in addon-operator's form: below its own key, beside `global` and its switch.
+fn static_values(package: &Package) -> Value {
+    let mut root = package.static_values.clone();
+    if !is_module(package) {
+        return Value::Object(root);
+    }
+    let key = values_key(&package.manifest.name);
+    let schemas = [&package.settings_schema, &package.values_schema];
+    let is_declared = |key: &String| schemas.into_iter().flatten().any(|schema| schema.properties().contains(key));
+    let is_nested = !is_declared(&key) && root.get(&key).is_some_and(|it| it.is_object() || it.is_null());
+    let nested = if is_nested { root.remove(&key) } else { None };
+    let switch = format!("{key}Enabled");
+    root.retain(|key, _| key != GLOBAL && (*key != switch || is_declared(key)));
+    let mut values = Value::Object(root);
+    if let Some(nested) = nested.filter(Value::is_object) {
+        merge(&mut values, &nested);
+    }
+    values
+}
+
+fn without_global(values: &Value) -> Value {
+    let members = values.as_object().into_iter().flatten().filter(|(key, _)| *key != GLOBAL);
+    Value::Object(members.map(|(key, value)| (key.clone(), value.clone())).collect())
+}
+
+/// `.Values` of the templates of a module: its document, and its own values once more below its key, where charts for
+/// addon-operator look. `global` is for a document that has none. A value of the module that has the same key wins.
+#[must_use]
+pub fn for_module_templates(name: &str, mut values: Value, global: Value) -> Value {
+    let own = without_global(&values);
+    if let Some(root) = values.as_object_mut() {
+        root.entry(GLOBAL).or_insert(global);
+        root.entry(values_key(name)).or_insert(own);
+    }
+    values
 }
 
 /// Merges objects, and replaces everything else.
@@ -291,7 +340,10 @@ pub struct Values {
     package: Arc<Package>,
     settings: Value,
     patches: Patches,
-    computed: Computed,
+    /// Without `/global`.
+    own: Computed,
+    /// With it, for a module.
+    whole: Option<Computed>,
     values_bytes: u64,
 }
 
@@ -316,8 +368,8 @@ impl Values {
         previous: Option<&Computed>,
         values_bytes: u64,
     ) -> Result<Self, Vec<Problem>> {
-        let computed = compute(&package, &settings, &patches, previous, values_bytes)?;
-        Ok(Self { package, settings, patches, computed, values_bytes })
+        let own = compute(&package, &settings, &patches, previous, values_bytes)?;
+        Ok(Self { package, settings, patches, own, whole: None, values_bytes })
     }
 
     /// The values of a package with what hooks set before: of an earlier process, or of an earlier version. That it was
@@ -371,7 +423,32 @@ impl Values {
     /// The documents.
     #[must_use]
     pub fn computed(&self) -> &Computed {
-        &self.computed
+        self.whole.as_ref().unwrap_or(&self.own)
+    }
+
+    /// The values without `/global`.
+    #[must_use]
+    pub fn own(&self) -> Arc<Value> {
+        Arc::clone(&self.own.values)
+    }
+
+    /// The same with these global values, as a module has them.
+    #[must_use]
+    pub fn with_global(mut self, global: Value) -> Self {
+        let mut values = Value::clone(&self.own.values);
+        if let Some(root) = values.as_object_mut() {
+            root.insert(GLOBAL.to_owned(), global);
+        }
+        self.whole = Some(computed(Arc::clone(&self.own.settings), values));
+        self
+    }
+
+    /// Hands the global values on to the next values.
+    fn followed_by(&self, next: Self) -> Self {
+        match self.whole.as_ref().and_then(|whole| whole.values.get(GLOBAL)) {
+            Some(global) if next.own != self.own => next.with_global(global.clone()),
+            _ => Self { whole: self.whole.clone(), ..next },
+        }
     }
 
     /// What hooks have changed.
@@ -386,7 +463,8 @@ impl Values {
     /// As [`compute`].
     pub fn with_settings(&self, settings: Value) -> Result<Self, Vec<Problem>> {
         let patches = self.patches.clone();
-        Self::new(Arc::clone(&self.package), settings, patches, Some(&self.computed), self.values_bytes)
+        Self::new(Arc::clone(&self.package), settings, patches, Some(&self.own), self.values_bytes)
+            .map(|next| self.followed_by(next))
     }
 
     /// The same after the changes of one run of a hook, in their order.
@@ -402,7 +480,7 @@ impl Values {
         if !problems.is_empty() {
             return Err(problems);
         }
-        let mut values = Value::clone(&self.computed.values);
+        let mut values = Value::clone(&self.own.values);
         let mut patches = self.patches.clone();
         for change in changes {
             match apply(&mut values, change) {
@@ -415,26 +493,27 @@ impl Values {
             return Err(problems);
         }
         // The settings have been checked, and so have the layers below the changes.
-        let base = base(&self.package, &self.computed.settings)?;
+        let base = base(&self.package, &self.own.settings)?;
         patches.compact(&base);
         if patches.entries.len() > CHANGES_MAX {
             let message = format!("hooks have changed more than {CHANGES_MAX} places");
             let problem = Problem::new("TooManyChanges", VALUES, "", message);
             return Err(vec![problem.hint("set one object in place of its members")]);
         }
-        let computed = if values == *self.computed.values {
-            self.computed.clone()
+        let own = if values == *self.own.values {
+            self.own.clone()
         } else {
-            check(&self.package, &values, Some(&self.computed.values), self.values_bytes)?;
-            computed(Arc::clone(&self.computed.settings), values)
+            check(&self.package, &values, Some(&self.own.values), self.values_bytes)?;
+            computed(Arc::clone(&self.own.settings), values)
         };
-        Ok(Self {
+        Ok(self.followed_by(Self {
             package: Arc::clone(&self.package),
             settings: self.settings.clone(),
             patches,
-            computed,
+            own,
+            whole: None,
             values_bytes: self.values_bytes,
-        })
+        }))
     }
 
     /// Why a change cannot be made whatever the document is.
@@ -448,8 +527,12 @@ impl Values {
         let Some(root) = path.first() else {
             return Some(at("BadPointer", "the whole document cannot be changed".to_owned()));
         };
+        if root == GLOBAL && (self.whole.is_some() || is_module(&self.package)) {
+            return Some(at("GlobalValuesReadOnly", "the global values can only be read here".to_owned())
+                .hint("set the value in a global hook, whose own values are the global ones: leave /global out of the pointer"));
+        }
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
-        if declared || self.computed.settings.get(root).is_some() {
+        if declared || self.own.settings.get(root).is_some() {
             let message = format!("'{root}' is a setting of the user, which a hook cannot change");
             return Some(at("SettingOverridden", message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \

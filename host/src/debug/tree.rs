@@ -98,7 +98,7 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     }
     // Helm hooks, and what hooks of the package have made.
     let labelled =
-        workloads.iter().filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == id.name() && owner(it).is_none());
+        workloads.iter().filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == id.label() && owner(it).is_none());
     roots.extend(labelled.cloned());
     let mut roots = build(&roots, &workloads);
     let absent = if is_deployed { "it was applied and is gone" } else { "" };

@@ -210,7 +210,7 @@ impl Judge<'_> {
             let resource = Resource { name: target.name, absent, live: None, kept: None };
             groups.entry((target.gvk, target.namespace)).or_default().push(resource);
         }
-        let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.name().to_owned());
+        let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.label());
         let selections = groups.into_iter().map(|((gvk, namespace), mut resources)| {
             let labels = Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() });
             let spec = WatchSpec { labels, ..WatchSpec::all(gvk, Some(namespace).filter(|it| !it.is_empty())) };

@@ -267,16 +267,18 @@ pub(super) fn denied(denial: grant::Denial) -> Failure {
     Failure::new(&denial.reason, format!("{}: {}", denial.what, denial.why)).hint(denial.hint)
 }
 
-/// An operation on an object of this namespace.
+/// An operation on an object of this namespace, unless it names another.
 pub(crate) fn in_namespace(mut operation: Operation, namespace: &str) -> Operation {
-    operation.target = ObjectRef { namespace: namespace.to_owned(), ..operation.target };
+    if operation.target.namespace.is_empty() {
+        operation.target = ObjectRef { namespace: namespace.to_owned(), ..operation.target };
+    }
     match &mut operation.action {
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
         | Action::Apply { object } => {
             if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-                metadata.insert("namespace".to_owned(), Value::String(namespace.to_owned()));
+                metadata.insert("namespace".to_owned(), Value::String(operation.target.namespace.clone()));
             }
         }
         Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => {}
@@ -304,7 +306,7 @@ fn without_values(hook: &str) -> Failure {
 
 /// Field manager of what the hooks of an application ask for.
 pub(super) fn manager_of(application: &ApplicationId) -> String {
-    format!("barbless-hooks-{}", application.name())
+    format!("barbless-hooks-{}", application.label())
 }
 
 /// Why the settling of a run ends before it is done.

@@ -108,6 +108,8 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
+    /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
+    pub operator_namespace: Option<String>,
     /// The uid of its `Application`; without it there are no Events.
     pub uid: Option<String>,
     /// How long it waits.
@@ -205,6 +207,7 @@ impl Instance {
             id,
             bundles,
             grants,
+            operator_namespace: None,
             uid: None,
             intervals: Intervals::default(),
             skip_helm_hooks: false,
@@ -217,6 +220,11 @@ impl Instance {
             jq: Arc::new(Semaphore::new(1)),
             monitor: Mutex::default(),
         }
+    }
+
+    /// The grant for a version of its package.
+    pub(super) fn grant(&self, package: &Package) -> Grant {
+        Grant { operator_namespace: self.operator_namespace.clone(), ..self.grants.of(package) }
     }
 
     pub(super) fn data(&self) -> MutexGuard<'_, Data> {

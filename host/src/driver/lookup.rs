@@ -46,14 +46,16 @@ impl ClusterLookup {
         grant::allows(&self.application, &self.grant, request)
             .into_result()
             .map_err(|denial| format!("{denial}; {}", denial.hint))?;
+        let sees = |object: &Value| grant::sees(&self.application, &self.grant, gvk, object);
         let Some(name) = wanted else {
             let space = (!namespace.is_empty()).then_some(namespace);
-            let items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;
+            let mut items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;
+            items.retain(sees);
             return Ok(json!({"apiVersion": gvk.api_version(), "kind": format!("{}List", gvk.kind), "items": items}));
         };
         let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name: name.to_owned() };
         let found = self.cluster.get(&target).await.map_err(|error| error.chain())?;
-        Ok(found.unwrap_or_else(|| json!(BTreeMap::<String, Value>::new())))
+        Ok(found.filter(sees).unwrap_or_else(|| json!(BTreeMap::<String, Value>::new())))
     }
 }
 

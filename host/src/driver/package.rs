@@ -105,7 +105,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
     let Compiled { package, components } = compiled;
     let id = &context.instance.id;
     package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
-    let grant = context.instance.grants.of(&package);
+    let grant = context.instance.grant(&package);
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
@@ -194,7 +194,8 @@ pub(super) fn allows_watch(
     gvk: &Gvk,
     scope: Scope,
 ) -> Result<(), Failure> {
-    let request = Request::Watch { gvk, names: &binding.name_selector, scope };
+    let namespaces = [context.instance.id.namespace().to_owned()];
+    let request = Request::Watch { gvk, names: &binding.name_selector, namespaces: &namespaces, scope };
     grant::allows(&context.instance.id, &package.grant, request).into_result().map_err(|denial| {
         let message = format!("hook '{hook}', binding '{}': {}: {}", binding.name, denial.what, denial.why);
         Failure::new(&denial.reason, message).hint(denial.hint)
@@ -220,7 +221,7 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
     let patches = patches.only_of(&hooks);
-    data.values = match restored(&candidate, data.wanted.clone(), &patches) {
+    let values = match restored(&candidate, data.wanted.clone(), &patches) {
         Ok((values, unfit)) => {
             tell(context, &unfit);
             Some(values)
@@ -231,10 +232,20 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
             values
         }
     };
+    data.values = values.map(|values| with_global(context, values));
     data.applied = None;
     data.current = Some(candidate);
     data.planned = None;
     Ok(())
+}
+
+/// Gives the values of a module the global values of this moment.
+pub(super) fn with_global(context: &Context, values: Values) -> Values {
+    if !context.instance.id.is_module() {
+        return values;
+    }
+    let global = context.services.platform.borrow().global();
+    values.with_global(global)
 }
 
 fn restored(package: &LoadedPackage, settings: Value, patches: &Patches) -> Result<(Values, Vec<Unfit>), Vec<Problem>> {
@@ -337,7 +348,7 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
     let (values, unfit) = compute().map_err(|problems| failure_of(&problems))?;
     tell(context, &unfit);
     let mut data = context.instance.data();
-    data.values = Some(values);
+    data.values = Some(with_global(context, values));
     data.unrestored = None;
     Ok(())
 }

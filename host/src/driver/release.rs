@@ -9,6 +9,7 @@ use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Event, Failure, Released, Rendered};
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::package::{Package, PackageType};
 use barbless_domain::queue::Time;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
@@ -264,27 +265,32 @@ pub(crate) struct View {
 
 /// Renders a package: pure apart from the deadline and what `lookup` reads.
 pub(crate) fn render_package(
-    package: &barbless_domain::package::Package,
+    package: &Package,
     view: View,
     lookup: &dyn template::Lookup,
 ) -> Result<template::Rendered, Failure> {
-    let files = template::Files(package.source.iter().map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect());
+    let files = files_of(package, "");
     let manifest = &package.manifest;
+    let about = barbless_domain::catalogue::repository::package_root(package, view.registry);
     let mut roots = Map::new();
-    roots.insert(
-        "Application".to_owned(),
-        json!({
-            "Instance": {"Name": view.name, "Namespace": view.namespace},
-            "Package": barbless_domain::catalogue::repository::package_root(package, view.registry),
-            "Settings": view.settings,
-        }),
-    );
+    let (release, values) = if manifest.package_type == PackageType::Module {
+        roots.insert("Module".to_owned(), json!({"Name": view.name, "Package": about, "Settings": view.settings}));
+        let values = values::for_module_templates(&view.name, view.values, view.platform.global());
+        (view.name, values)
+    } else {
+        let instance = json!({"Name": view.name, "Namespace": view.namespace});
+        roots.insert(
+            "Application".to_owned(),
+            json!({"Instance": instance, "Package": about, "Settings": view.settings}),
+        );
+        (format!("{}.{}", view.namespace, view.name), view.values)
+    };
     roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
     let begun = Instant::now();
     let late = || begun.elapsed() >= RENDER_DEADLINE;
-    let first = template::Input::first(&files, &format!("{}.{}", view.namespace, view.name), &view.namespace);
+    let first = template::Input::first(&files, &release, &view.namespace);
     let input = template::Input {
-        values: view.values,
+        values,
         roots,
         release: template::Release {
             revision: view.revision,
@@ -306,15 +312,31 @@ pub(crate) fn render_package(
         deadline: &late,
         ..first
     };
-    template::render(&input).map_err(|error| Failure {
-        reason: error.code().to_owned(),
-        message: format!("package '{}': {error}", manifest.name),
-        hint: error.hint().map(str::to_owned),
-        retry_after_ms: None,
-    })
+    template::render(&input).map_err(|error| template_failure(package, &error))
 }
 
-async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<Plan, Failure> {
+/// The files below a folder that rendering gets. Modules of Deckhouse keep translations of their definitions beside them.
+pub(super) fn files_of(package: &Package, folder: &str) -> template::Files {
+    let is_translation = |path: &str| {
+        package.manifest.package_type == PackageType::Module
+            && path.starts_with("crds/")
+            && path.rsplit('/').next().is_some_and(|name| name.starts_with("doc-"))
+    };
+    let files = package.source.iter().filter(|(path, _)| path.starts_with(folder) && !is_translation(path));
+    template::Files(files.map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect())
+}
+
+pub(super) fn template_failure(package: &Package, error: &template::Error) -> Failure {
+    Failure {
+        reason: error.code().to_owned(),
+        message: format!("package '{}': {error}", package.manifest.name),
+        hint: error.hint().map(str::to_owned),
+        retry_after_ms: None,
+    }
+}
+
+/// Makes a plan, and asks the grant for all that it applies.
+pub(super) async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<Plan, Failure> {
     // The scope of each kind is looked up before, because a plan is made without waiting.
     let all = input.rendered.iter().chain(&input.definitions);
     let kinds: BTreeSet<Gvk> = all.filter_map(|one| ObjectRef::of(&one.object).ok()).map(|it| it.gvk).collect();
@@ -329,7 +351,7 @@ async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<
         }
     }
     // Templates of an application are about its namespace, unless the operator grants more.
-    let in_cluster = |target: &ObjectRef| grant::allows_in_cluster(grant, target);
+    let in_cluster = |target: &ObjectRef| grant::allows_in_cluster(&context.instance.id, grant, target);
     let plan = release::plan(input, |gvk| scopes.get(gvk).copied(), in_cluster).map_err(|refused| Failure {
         reason: refused.reason().to_owned(),
         message: refused.to_string(),
@@ -339,7 +361,7 @@ async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<
     let objects = plan.objects().chain(&plan.definitions).map(|one| (&one.target, &one.object));
     let hooks = plan.all_hooks();
     for (target, object) in objects.chain(hooks.iter().map(|hook| (&hook.target, &hook.object))) {
-        grant::allows_rendered(grant, target, object).into_result().map_err(|denial| {
+        grant::allows_rendered(&context.instance.id, grant, target, object).into_result().map_err(|denial| {
             Failure::new(&denial.reason, format!("{}: {}", denial.what, denial.why)).hint(denial.hint)
         })?;
     }
@@ -455,7 +477,7 @@ async fn roll_back_to(
         Err(_) => {
             let source = context.instance.bundles.fetch(&target.package.1).await?;
             let (compiled, _) = context.services.library.open(&context.services.sandbox, source).await?;
-            (context.instance.grants.of(&compiled.package), last.patches.clone())
+            (context.instance.grant(&compiled.package), last.patches.clone())
         }
     };
     let previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
@@ -515,7 +537,7 @@ async fn deploy(
 
 /// How an operation is carried out, and what ends when all that it told has been passed on: once nobody has the options
 /// any more.
-fn listened_to(
+pub(super) fn listened_to(
     context: &Arc<Context>,
     deadline: Duration,
     token: &CancellationToken,
@@ -612,12 +634,26 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
     health::stop(context);
+    let mut hooks = record.hooks();
+    if context.instance.id.is_module() && !skip_hooks {
+        // The record is a Secret that others may have written, and the hooks of a module can be anywhere.
+        let grant = context.instance.current().map_or_else(|_| Grant::none(), |package| package.grant.clone());
+        for hooks in hooks.values_mut() {
+            hooks.retain(|hook| {
+                let allowed = grant::allows_rendered(&context.instance.id, &grant, &hook.target, &hook.object);
+                let told = |denial| {
+                    context.notice(Notice::Progress { text: format!("warning: a Helm hook is left out: {denial}") })
+                };
+                allowed.into_result().map_err(told).is_ok()
+            });
+        }
+    }
     let removal = release::plan_removal(&RemovalInput {
         application: &context.instance.id,
         package: &record.package.0,
         inventory: &inventory,
         defined: &record.defined(),
-        hooks: &record.hooks(),
+        hooks: &hooks,
         skip_hooks,
     });
     let owner = &context.services.owner;

@@ -91,6 +91,7 @@ impl Trial {
     pub(crate) fn values(&self, settings: Value) -> Result<Values, Vec<Problem>> {
         let bytes = self.context.services.sandbox.limits().values_bytes;
         Values::new(Arc::clone(&self.package.package), settings, Patches::default(), None, bytes)
+            .map(|values| package::with_global(&self.context, values))
     }
 
     /// Runs a hook, and judges what it gives back.

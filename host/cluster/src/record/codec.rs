@@ -160,7 +160,7 @@ pub(super) fn secret(record: &Record, target: &ObjectRef, payload: &str, now: Ti
             "labels": {
                 "name": name, "owner": "helm", "status": record.status.as_str(),
                 "version": record.revision.to_string(), "createdAt": now.as_second().to_string(),
-                INSTANCE_LABEL: name, PACKAGE_LABEL: record.package.0,
+                INSTANCE_LABEL: record.application.label(), PACKAGE_LABEL: record.package.0,
             },
         },
         "data": {"release": STANDARD.encode(payload)},

@@ -46,6 +46,9 @@ impl Stored {
         if is_secret && holder.get("type").and_then(Value::as_str) != Some(SECRET_TYPE) {
             return None;
         }
+        if is_of_namesake(application, &holder) {
+            return None;
+        }
         let name = metadata(&holder, "name").unwrap_or_default();
         let Some(revision) = revision_of(&holder) else {
             tracing::warn!(%application, name, "the name of a release record has no revision");
@@ -57,7 +60,7 @@ impl Stored {
             .inspect_err(|why| tracing::warn!(%application, name, why, "a release record cannot be read"))
             .unwrap_or_default();
         let status = label(&holder, "status").and_then(|word| serde_json::from_value(word.into()).ok());
-        let ours = label(&holder, INSTANCE_LABEL) == Some(application.name());
+        let ours = label(&holder, INSTANCE_LABEL).is_some();
         let status = status.unwrap_or(ReleaseStatus::Unknown);
         Some(Self { revision, ours, status, record, holder: (!ours).then_some(holder) })
     }
@@ -73,6 +76,12 @@ impl Stored {
             None => Revision { number: self.revision, status: self.status, owner: None, begun: None },
         }
     }
+}
+
+/// Whether a record is that of the module with the name of this application, or the other way round: neither ours, nor
+/// Helm's to take over.
+fn is_of_namesake(application: &ApplicationId, holder: &Value) -> bool {
+    label(holder, INSTANCE_LABEL).is_some_and(|owner| owner != application.label())
 }
 
 /// The number in the name of a record. The name is what can be there only once.
@@ -92,7 +101,7 @@ pub(super) enum Hold {
 
 /// Selects our records: a release of the same name that Helm itself made is not ours to read or delete.
 pub(super) fn ours(application: &ApplicationId) -> String {
-    format!("{},{INSTANCE_LABEL}={}", anybodys(application), application.name())
+    format!("{},{INSTANCE_LABEL}={}", anybodys(application), application.label())
 }
 
 /// Selects all records of this name.
@@ -118,6 +127,26 @@ pub(super) fn bounded(text: &str, characters: usize) -> &str {
 }
 
 impl Cluster {
+    /// The names of the modules that have release records in a namespace, sorted. Releases of applications and of Helm are
+    /// not among them.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn module_releases(&self, namespace: &str) -> Result<Vec<String>, Error> {
+        let resource = self.resolve(&core_kind("Secret")).await?;
+        let secrets = self.list_in(&resource, Some(namespace), &format!("owner=helm,{INSTANCE_LABEL}"), true).await?;
+        let module_of = |secret: &Value| {
+            let id = ApplicationId::module(namespace, label(secret, "name")?).ok()?;
+            let is_record = label(secret, INSTANCE_LABEL)? == id.label()
+                && metadata(secret, "name")? == codec::secret_name(&id, revision_of(secret)?);
+            is_record.then(|| id.name().to_owned())
+        };
+        let mut names: Vec<String> = secrets.iter().filter_map(module_of).collect();
+        names.sort_unstable();
+        names.dedup();
+        Ok(names)
+    }
+
     /// The records that a selector finds, oldest first.
     pub(super) async fn stored_releases(
         &self,
@@ -349,7 +378,9 @@ impl Cluster {
         let application = record.application.clone();
         let object = secret_ref(&application, record.revision);
         let secret = self.get(&object).await?;
-        let Some(secret) = secret.filter(|secret| label(secret, "name") == Some(application.name())) else {
+        let Some(secret) = secret.filter(|secret| {
+            label(secret, "name") == Some(application.name()) && !is_of_namesake(&application, secret)
+        }) else {
             return Ok(RecordError::Occupied { application, object: Box::new(object) });
         };
         let status = label(&secret, "status").and_then(|word| serde_json::from_value(word.into()).ok());

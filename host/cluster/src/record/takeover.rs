@@ -150,7 +150,7 @@ impl Cluster {
                 return Ok(());
             }
             let ours = json!({"metadata": {
-                "resourceVersion": metadata(&live, "resourceVersion"), "labels": {INSTANCE_LABEL: application.name()},
+                "resourceVersion": metadata(&live, "resourceVersion"), "labels": {INSTANCE_LABEL: application.label()},
             }});
             match self.merge_in(&at, manager, &ours).await {
                 Ok(_) => return Ok(()),
@@ -182,7 +182,7 @@ impl Cluster {
         let target = store::secret_ref(application, stored.revision);
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        let ours = json!({INSTANCE_LABEL: application.name(), PACKAGE_LABEL: package});
+        let ours = json!({INSTANCE_LABEL: application.label(), PACKAGE_LABEL: package});
         if holder.get("kind").and_then(Value::as_str) != Some("ConfigMap") {
             self.merge_in(&at, MANAGER, &json!({"metadata": {"labels": ours}})).await?;
             return Ok(());

@@ -4,7 +4,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition,
+    check_definition, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
@@ -95,7 +95,11 @@ impl Run<'_> {
             check_definition(before, &definition.object)
                 .map_err(|source| ReleaseError::UnsafeDefinition { target: Box::new(target.clone()), source })?;
         }
-        let (outcome, after) = self.bring(step, target, &definition.object, before, false).await?;
+        let of_module = before.filter(|_| self.application().is_module());
+        let reduced =
+            of_module.and_then(|live| without_foreign_conversion(live, &definition.object, &self.options.manager));
+        let (outcome, after) =
+            self.bring(step, target, reduced.as_ref().unwrap_or(&definition.object), before, false).await?;
         Ok(Ended { object: Some(after), ..Ended::of(outcome) })
     }
 

@@ -44,7 +44,8 @@ impl Run<'_> {
 
     /// Why a hook of a record is not one that a plan would have let through. A record is a Secret, and who may write
     /// Secrets in the namespace may not write everything that the host may: objects of other namespaces, of the cluster
-    /// and of the host are left out. What was rendered has been looked at when the plan was made.
+    /// and of the host are left out. What was rendered has been looked at when the plan was made, and so have the hooks
+    /// in the removal of a module.
     async fn disbelieved(&self, hook: &HelmHook) -> Result<Option<&'static str>, ReleaseError> {
         if !matches!(self.plan.action, ReleaseAction::Uninstall | ReleaseAction::Test) {
             return Ok(None);
@@ -56,9 +57,15 @@ impl Run<'_> {
             Err(error) => return Err(error.into()),
         };
         let is_target = ObjectRef::of(&hook.object).is_ok_and(|named| named == *target);
-        Ok(if scope == Scope::Cluster || target.namespace != self.application().namespace() {
+        let is_granted = self.application().is_module() && self.plan.action == ReleaseAction::Uninstall;
+        let is_in_reach = match scope {
+            Scope::Cluster => is_granted && target.namespace.is_empty(),
+            Scope::Namespaced if is_granted => self.application().may_enter(&target.namespace),
+            Scope::Namespaced => target.namespace == self.application().namespace(),
+        };
+        Ok(if !is_in_reach {
             Some("the record names a hook outside the namespace of the application")
-        } else if !is_target || belongs_to_host(target, &hook.object).is_some() {
+        } else if !is_target || belongs_to_host(self.application(), target, &hook.object).is_some() {
             Some("the record names a hook that no package may have")
         } else {
             None

@@ -27,27 +27,29 @@ use crate::request::{Selection, Target, annotation, label, metadata};
 
 /// Whose a live object is, if it is not the application's. `managed` says that an earlier apply left it, by its record:
 /// then a label that somebody took off is no reason. A record is a Secret that others in the namespace may have forged, so
-/// its word counts inside of the namespace only, and never for objects of the host.
+/// its word counts inside of the namespace only, and never for objects of the host. Elsewhere a module needs the word of the
+/// object itself: its label, or the marks of the Helm release that it takes over.
 pub(crate) fn foreign_owner(
     application: &ApplicationId,
     target: &ObjectRef,
     live: &Value,
     managed: bool,
 ) -> Option<String> {
-    if !target.namespace.is_empty() && target.namespace != application.namespace() {
+    if !target.namespace.is_empty() && !application.may_enter(&target.namespace) {
         return Some(format!("namespace {:?}", target.namespace));
     }
-    if belongs_to_host(target, live).is_some() {
+    if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
-    let managed = managed && !target.namespace.is_empty();
+    let of_helm = || application.is_module() && helm_marks(live).is_some_and(|marks| marks.are_of(application));
+    let managed = managed && (target.namespace == application.namespace() || of_helm());
     match label(live, INSTANCE_LABEL) {
-        Some(other) if other != application.name() => return Some(format!("application {other:?}")),
+        Some(other) if other != application.label() => return Some(owner_of(other)),
         Some(_) => {}
         None if managed => {}
         None => return Some(format!("no label {INSTANCE_LABEL}")),
     }
-    if target.namespace.is_empty() {
+    if target.namespace.is_empty() && !application.is_module() {
         // Two applications of one name in different namespaces have the same label.
         match annotation(live, APPLICATION_ANNOTATION) {
             Some(id) if id != application.to_string() => return Some(format!("application {id:?}")),
@@ -60,17 +62,25 @@ pub(crate) fn foreign_owner(
 
 /// Whose a live object is that belongs to nobody in particular, if somebody claims it: another application, or the host.
 pub(crate) fn claimed_by(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
-    if !target.namespace.is_empty() && target.namespace != application.namespace() {
+    if !target.namespace.is_empty() && !application.may_enter(&target.namespace) {
         return Some(format!("namespace {:?}", target.namespace));
     }
-    if belongs_to_host(target, live).is_some() {
+    if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
-    if let Some(other) = label(live, INSTANCE_LABEL).filter(|other| *other != application.name()) {
-        return Some(format!("application {other:?}"));
+    if let Some(other) = label(live, INSTANCE_LABEL).filter(|other| *other != application.label()) {
+        return Some(owner_of(other));
     }
     let id = annotation(live, APPLICATION_ANNOTATION).filter(|id| *id != application.to_string())?;
     Some(format!("application {id:?}"))
+}
+
+/// Whom a value of the instance label names.
+fn owner_of(label: &str) -> String {
+    match label.strip_prefix(ApplicationId::MODULE_PREFIX) {
+        Some(module) => format!("module {module:?}"),
+        None => format!("application {label:?}"),
+    }
 }
 
 impl Run<'_> {
@@ -183,7 +193,7 @@ impl Run<'_> {
         let mut found = Vec::new();
         let mut may_list = resource.serves("list");
         if may_list && ours >= LIST_OURS {
-            let labels = format!("{INSTANCE_LABEL}={}", self.application().name());
+            let labels = format!("{INSTANCE_LABEL}={}", self.application().label());
             let page = u32::try_from(ours.saturating_add(OWN_PAGE_MORE)).unwrap_or(PAGE).min(PAGE);
             let pages = ours / PAGE as usize + 1 + OWN_PAGES_MORE;
             let names: BTreeSet<&str> = doubtful.keys().copied().collect();

@@ -118,7 +118,8 @@ enum Selection {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Source {
     Objects(Arc<Watched>),
-    Pods,
+    /// The Pods of a namespace.
+    Pods(Arc<str>),
 }
 
 /// What one watch has told.
@@ -143,8 +144,8 @@ pub(super) struct Waiter<'a> {
     pod_troubles: BTreeMap<ObjectRef, PodTrouble>,
     /// Troubles that were told.
     told: BTreeSet<PodTrouble>,
-    pods: BTreeMap<String, Arc<Value>>,
-    watches_pods: bool,
+    /// Pods by name, of each namespace in which they are watched.
+    pods: BTreeMap<String, BTreeMap<String, Arc<Value>>>,
 }
 
 impl<'a> Waiter<'a> {
@@ -161,7 +162,6 @@ impl<'a> Waiter<'a> {
             pod_troubles: BTreeMap::new(),
             told: BTreeSet::new(),
             pods: BTreeMap::new(),
-            watches_pods: false,
         }
     }
 
@@ -178,7 +178,7 @@ impl<'a> Waiter<'a> {
     pub(super) fn add(&mut self, who: Waiting, wanted: Wanted) -> Option<Verdict> {
         let watched = self.watch_of(&wanted);
         if hangs_on_pods(&wanted) {
-            self.watch_pods();
+            self.watch_pods(&wanted.target.namespace);
             let seen = wanted.seen.as_ref().unwrap_or(&Value::Null);
             self.failures.entry(wanted.target.clone()).or_insert_with(|| Failures::new(seen, wanted.is_created));
             if let Some(selector) = wanted.seen.as_ref().and_then(Selector::of) {
@@ -211,7 +211,7 @@ impl<'a> Waiter<'a> {
         let ObjectRef { gvk, namespace, name } = &wanted.target;
         let own = || {
             let labelled = wanted.seen.as_ref().and_then(|seen| label(seen, INSTANCE_LABEL));
-            labelled == Some(self.run.application().name())
+            labelled == Some(self.run.application().label().as_str())
         };
         let selection = match wanted.goal {
             // Nothing else of somebody else is looked at.
@@ -231,7 +231,7 @@ impl<'a> Waiter<'a> {
             return watched;
         }
         let labels = (watched.selection == Selection::Own).then(|| LabelSelector {
-            match_labels: vec![(INSTANCE_LABEL.to_owned(), self.run.application().name().to_owned())],
+            match_labels: vec![(INSTANCE_LABEL.to_owned(), self.run.application().label())],
             match_expressions: Vec::new(),
         });
         let names = match &watched.selection {
@@ -246,13 +246,15 @@ impl<'a> Waiter<'a> {
         watched
     }
 
-    fn watch_pods(&mut self) {
-        if std::mem::replace(&mut self.watches_pods, true) {
+    fn watch_pods(&mut self, namespace: &str) {
+        if namespace.is_empty() || self.pods.contains_key(namespace) {
             return;
         }
+        self.pods.insert(namespace.to_owned(), BTreeMap::new());
         let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Pod".to_owned() };
-        let spec = WatchSpec::all(gvk, Some(self.run.application().namespace().to_owned()));
-        self.events.push(self.run.cluster.watch(spec).map(|event| (Source::Pods, event)).boxed());
+        let spec = WatchSpec::all(gvk, Some(namespace.to_owned()));
+        let source = Source::Pods(namespace.into());
+        self.events.push(self.run.cluster.watch(spec).map(move |event| (source.clone(), event)).boxed());
     }
 
     /// No longer waits for one.
@@ -272,9 +274,12 @@ impl<'a> Waiter<'a> {
 
     /// Takes an event in: the verdicts on what is waited for.
     pub(super) fn take(&mut self, source: &Source, event: WatchEvent) -> Vec<(Waiting, Verdict)> {
-        let Source::Objects(watched) = source else {
-            self.take_pods(event);
-            return self.failed_by_pods();
+        let watched = match source {
+            Source::Objects(watched) => watched,
+            Source::Pods(namespace) => {
+                self.take_pods(namespace, event);
+                return self.failed_by_pods();
+            }
         };
         let name_of = |object: &Value| metadata(object, "name").unwrap_or_default().to_owned();
         let is_named = |object: &Arc<Value>| self.names.contains(&(watched.gvk.kind.clone(), name_of(object)));
@@ -468,23 +473,24 @@ impl<'a> Waiter<'a> {
         failed.collect()
     }
 
-    fn take_pods(&mut self, event: WatchEvent) {
+    fn take_pods(&mut self, namespace: &str, event: WatchEvent) {
+        let Some(known) = self.pods.get_mut(namespace) else { return };
         let name = |pod: &Value| metadata(pod, "name").unwrap_or_default().to_owned();
         match event {
             WatchEvent::Synced(pods) => {
-                self.pods = pods.iter().map(|pod| (name(pod), Arc::clone(pod))).collect();
+                *known = pods.iter().map(|pod| (name(pod), Arc::clone(pod))).collect();
                 pods.iter().for_each(|pod| self.look_at(pod, false));
             }
             WatchEvent::Applied(pod) => {
                 let uid = |pod: &Value| metadata(pod, "uid").map(str::to_owned);
-                let before = self.pods.insert(name(&pod), Arc::clone(&pod));
+                let before = known.insert(name(&pod), Arc::clone(&pod));
                 let is_new = before.is_none_or(|before| uid(&before) != uid(&pod));
                 self.look_at(&pod, is_new);
             }
             WatchEvent::Deleted(pod) => {
                 let name = name(&pod);
-                self.pods.remove(&name);
-                self.pod_troubles.retain(|_, trouble| trouble.pod != name);
+                known.remove(&name);
+                self.pod_troubles.retain(|workload, trouble| trouble.pod != name || workload.namespace != namespace);
             }
             // Pods only explain; the wait does not hang on them.
             WatchEvent::Failed { .. } => {}
@@ -492,13 +498,17 @@ impl<'a> Waiter<'a> {
     }
 
     fn look_at_all(&mut self) {
-        let pods: Vec<_> = self.pods.values().cloned().collect();
+        let pods: Vec<_> = self.pods.values().flat_map(BTreeMap::values).cloned().collect();
         pods.iter().for_each(|pod| self.look_at(pod, false));
     }
 
     /// `is_new`: it came while the watch was running.
     fn look_at(&mut self, pod: &Value, is_new: bool) {
-        let owners = self.selectors.iter().filter(|(_, selector)| selector.matches(pod));
+        let namespace = metadata(pod, "namespace").unwrap_or_default();
+        let owners = self
+            .selectors
+            .iter()
+            .filter(|(workload, selector)| workload.namespace == namespace && selector.matches(pod));
         let owners: Vec<ObjectRef> = owners.map(|(target, _)| target.clone()).collect();
         for workload in owners {
             let now = Instant::now();

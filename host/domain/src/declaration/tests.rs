@@ -212,6 +212,7 @@ fn the_permissions_of_watches_are_put_together() {
         kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(),
         verbs: vec![Verb::Watch],
         names: names.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
+        namespaces: None,
         cluster: false,
     };
     assert_eq!(

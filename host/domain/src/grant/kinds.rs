@@ -1,6 +1,6 @@
 //! What is known of kinds without asking a cluster: whose they are, what they give, where they live.
 
-use crate::identity::Gvk;
+use crate::identity::{ApplicationId, Gvk};
 
 /// Why the reference to a kind is none that the API server would have written. Such a reference could slip past rules
 /// that compare groups, for example a version `coordination.k8s.io/v1` in the core group.
@@ -13,10 +13,10 @@ pub(super) fn malformed(gvk: &Gvk) -> Option<&'static str> {
 }
 
 /// Kinds that no grant reaches; with the reason.
-pub(super) fn forbidden(gvk: &Gvk) -> Option<&'static str> {
+pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'static str> {
     let is = |kind: &str| gvk.kind.eq_ignore_ascii_case(kind);
     match gvk.group.as_str() {
-        "deckhouse.io" => Some("the kind belongs to the host"),
+        "deckhouse.io" if is_host_kind(application, &gvk.kind) => Some("the kind belongs to the host"),
         group if is_host_domain(group) => Some("the kind belongs to the host"),
         "coordination.k8s.io" => Some("leases decide who leads"),
         "apiextensions.k8s.io" => Some("definitions of kinds belong to the host"),
@@ -27,6 +27,19 @@ pub(super) fn forbidden(gvk: &Gvk) -> Option<&'static str> {
         "policy" if is("Eviction") => Some("the kind is a way around a subresource"),
         _ => None,
     }
+}
+
+/// Whether a kind of the group deckhouse.io is the host's. Modules share the group with it; to applications all of it is.
+pub(crate) fn is_host_kind(application: &ApplicationId, kind: &str) -> bool {
+    let kind = kind.to_ascii_lowercase();
+    !application.is_module()
+        || kind.starts_with("application")
+        || matches!(kind.as_str(), "packagerepository" | "module" | "moduleconfig")
+}
+
+/// The same of the plural in the name of a definition.
+pub(crate) fn is_host_plural(plural: &str) -> bool {
+    plural.starts_with("application") || matches!(plural, "packagerepositories" | "modules" | "moduleconfigs")
 }
 
 /// A domain of labels, annotations, finalizers or groups in which only the host writes.

@@ -12,6 +12,8 @@ use crate::operation::{Action, Operation, Subresource};
 
 /// Name and value of the label that the objects of the host itself carry.
 const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
+/// How the names of release records begin.
+const RECORD_PREFIX: &str = "sh.helm.release.v1.";
 /// Secrets that are credentials as soon as they exist: the cluster fills them, or believes them.
 const CREDENTIAL_TYPES: [&str; 2] = ["kubernetes.io/service-account-token", "bootstrap.kubernetes.io/token"];
 /// Metadata that the API server sets.
@@ -62,23 +64,18 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
     let label = |name: &str| metadata?.get("labels")?.get(name);
     match label(INSTANCE_LABEL) {
         None | Some(Value::Null) => {}
-        Some(Value::String(owner)) if owner == application.name() => {}
+        Some(Value::String(owner)) if *owner == application.label() => {}
         Some(other) => {
             let other = other.as_str().unwrap_or("?");
             return refuse(
                 "ForeignObject",
                 operation,
                 format!("the object belongs to application '{other}'"),
-                format!("set the label {INSTANCE_LABEL} to '{}', or leave it out", application.name()),
+                format!("set the label {INSTANCE_LABEL} to '{}', or leave it out", application.label()),
             );
         }
     }
-    let text = |name: &str| label(name).and_then(Value::as_str);
-    // Helm keeps its releases in Secrets and ConfigMaps of this owner label.
-    if text("owner") == Some("helm")
-        || operation.target.name.starts_with("sh.helm.release.v1.")
-        || object.get("type").and_then(Value::as_str) == Some("helm.sh/release.v1")
-    {
+    if is_record(&operation.target.name, object) {
         return refuse(
             "HostObject",
             operation,
@@ -86,10 +83,40 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
             "hooks cannot change release records",
         );
     }
-    if text(HOST_LABEL.0) == Some(HOST_LABEL.1) {
+    if has_host_label(object) {
         return refuse("HostObject", operation, "the object belongs to the host", "use another label or object");
     }
+    if refers_to_record(application, object) {
+        return refuse("HostObject", operation, "the object refers to a release record", "use a Secret of the module");
+    }
     Ok(())
+}
+
+/// Whether an object of this name is a release record, or would pass for one.
+pub(crate) fn is_record(name: &str, object: &Value) -> bool {
+    // Helm keeps its releases in Secrets and ConfigMaps of this owner label.
+    name.starts_with(RECORD_PREFIX)
+        || object["type"] == "helm.sh/release.v1"
+        || object["metadata"]["labels"]["owner"] == "helm"
+}
+
+/// Whether an object is a part of the operator.
+pub(crate) fn has_host_label(object: &Value) -> bool {
+    object["metadata"]["labels"][HOST_LABEL.0] == HOST_LABEL.1
+}
+
+/// Whether the `spec` of an object of a module names a release record. Every module may run Pods beside the records of all
+/// modules, and a Pod reads what it mounts.
+pub(super) fn refers_to_record(application: &ApplicationId, object: &Value) -> bool {
+    fn names_one(value: &Value) -> bool {
+        match value {
+            Value::String(text) => text.strip_prefix(RECORD_PREFIX).is_some_and(|rest| rest.contains(".v")),
+            Value::Array(items) => items.iter().any(names_one),
+            Value::Object(members) => members.values().any(names_one),
+            _ => false,
+        }
+    }
+    application.is_module() && names_one(&object["spec"])
 }
 
 /// Do the fields that name an object, as far as they are there, name the target?
@@ -338,7 +365,7 @@ fn is_host_mark(key: &str) -> bool {
 fn is_own_mark(application: &ApplicationId, field: &str, key: &str, value: &str) -> bool {
     field == "labels"
         && match key {
-            INSTANCE_LABEL => value == application.name(),
+            INSTANCE_LABEL => value == application.label(),
             PACKAGE_LABEL => true,
             "health.deckhouse.io/package" => value == application.to_string(),
             _ => false,

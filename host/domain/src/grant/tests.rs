@@ -21,7 +21,14 @@ fn all_verbs() -> Vec<Verb> {
 
 fn line(groups: &[&str], kinds: &[&str], cluster: bool) -> Permission {
     let own = |list: &[&str]| list.iter().map(|&text| text.to_owned()).collect();
-    Permission { api_groups: own(groups), kinds: own(kinds), verbs: all_verbs(), names: None, cluster }
+    Permission {
+        api_groups: own(groups),
+        kinds: own(kinds),
+        verbs: all_verbs(),
+        names: None,
+        namespaces: None,
+        cluster,
+    }
 }
 
 /// Everything, as far as `*` goes.
@@ -166,7 +173,7 @@ fn no_grant_reaches_the_kinds_of_the_host_and_ways_around_it() {
             let kind = gvk(api_version, kind);
             let apply = operation(kind.clone(), Action::Apply { object: json!({}) });
             assert_eq!(operate(&grant, &apply, scope), "HostObject", "{kind}");
-            let watch = Request::Watch { gvk: &kind, names: &[], scope };
+            let watch = Request::Watch { gvk: &kind, names: &[], namespaces: &[], scope };
             assert_eq!(reason(allows(&app(), &grant, watch)), "HostObject", "watch of {kind}");
         }
     }
@@ -208,7 +215,7 @@ fn cluster_scoped_kinds_need_a_grant_for_the_cluster_whatever_the_caller_believe
             let wanted = operation(kind.clone(), Action::MergePatch { patch: json!({}) });
             assert_eq!(operate(&grant, &wanted, scope), "NotGranted", "{kind}");
             assert_eq!(operate(&everything(), &wanted, scope), "Allow", "{kind}");
-            let watch = Request::Watch { gvk: &kind, names: &[], scope };
+            let watch = Request::Watch { gvk: &kind, names: &[], namespaces: &[], scope };
             assert_eq!(reason(allows(&app(), &grant, watch)), "NotGranted", "watch of {kind}");
         }
     }
@@ -225,7 +232,11 @@ fn a_watch_selects_by_names_that_are_names() {
     let grant = Grant::with(vec![limited]);
     let watch = |names: &[&str]| {
         let names: Vec<String> = names.iter().map(|&name| name.to_owned()).collect();
-        reason(allows(&app(), &grant, Request::Watch { gvk: &kind, names: &names, scope: Scope::Namespaced }))
+        reason(allows(
+            &app(),
+            &grant,
+            Request::Watch { gvk: &kind, names: &names, namespaces: &[], scope: Scope::Namespaced },
+        ))
     };
     assert_eq!(watch(&["web-a", "web-b"]), "Allow");
     assert_eq!(watch(&["web-a", "db"]), "NotGranted");
@@ -552,7 +563,7 @@ proptest! {
         for grant in lines.map(Grant::with).into_iter().chain([Grant::none()]) {
             let operate = allows(&app(), &grant, Request::Operate { operation: &operation, scope });
             prop_assert!(matches!(operate, Decision::Deny(_)));
-            let watch = allows(&app(), &grant, Request::Watch { gvk: &operation.target.gvk, names: &names, scope });
+            let watch = allows(&app(), &grant, Request::Watch { gvk: &operation.target.gvk, names: &names, namespaces: &[], scope });
             prop_assert!(matches!(watch, Decision::Deny(_)));
         }
         for interface in Interface::ALL {
@@ -575,7 +586,7 @@ proptest! {
 fn templates_do_not_hand_on_the_rights_of_the_host() {
     let object = |api_version: &str, kind: &str, of: Value| -> Decision {
         let target = ObjectRef { gvk: gvk(api_version, kind), namespace: "demo".into(), name: "x".into() };
-        allows_rendered(&Grant::with(vec![]), &target, &of)
+        allows_rendered(&app(), &Grant::with(vec![]), &target, &of)
     };
     let reason = |decision: Decision| match decision {
         Decision::Allow => "allowed".to_owned(),
@@ -592,6 +603,7 @@ fn templates_do_not_hand_on_the_rights_of_the_host() {
         kinds: vec!["Role".into(), "RoleBinding".into()],
         verbs: vec![Verb::Apply],
         names: None,
+        namespaces: None,
         cluster: false,
     };
     let wild = Permission { api_groups: vec!["*".into()], kinds: vec!["*".into()], ..named.clone() };
@@ -600,8 +612,8 @@ fn templates_do_not_hand_on_the_rights_of_the_host() {
         namespace: "demo".into(),
         name: "x".into(),
     };
-    assert_eq!(allows_rendered(&Grant::with(vec![named]), &binding, &json!({})), Decision::Allow);
-    assert_eq!(reason(allows_rendered(&Grant::with(vec![wild]), &binding, &json!({}))), "NotGranted");
+    assert_eq!(allows_rendered(&app(), &Grant::with(vec![named]), &binding, &json!({})), Decision::Allow);
+    assert_eq!(reason(allows_rendered(&app(), &Grant::with(vec![wild]), &binding, &json!({}))), "NotGranted");
 }
 
 #[test]

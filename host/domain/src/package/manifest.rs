@@ -453,7 +453,7 @@ impl<'a> Reader<'a> {
     fn permissions(&mut self, node: &At<'a>) -> Vec<Permission> {
         let mut permissions = Vec::new();
         for item in self.items(node) {
-            if !self.object(&item, &["apiGroups", "kinds", "verbs", "names", "cluster"]) {
+            if !self.object(&item, &["apiGroups", "kinds", "verbs", "names", "namespaces", "cluster"]) {
                 continue;
             }
             let api_groups = self.permission_list(&item, "apiGroups", |group| {
@@ -493,7 +493,16 @@ impl<'a> Reader<'a> {
                 names.1
             });
             let cluster = self.member(&item, "cluster").and_then(|member| self.flag(&member)).unwrap_or_default();
-            permissions.push(Permission { api_groups, kinds, verbs, names, cluster });
+            let namespaces = self.member(&item, "namespaces").map(|_| {
+                self.permission_list(&item, "namespaces", |pattern| {
+                    let plain = crate::identity::dns_label("namespace", &pattern.replace('*', "x")).is_ok();
+                    plain.then(|| pattern.to_owned()).ok_or_else(|| {
+                        let hint = "write a name, with '*' for any text: 'd8-*'".to_owned();
+                        (format!("'{pattern}' matches no namespace"), Some(hint))
+                    })
+                })
+            });
+            permissions.push(Permission { api_groups, kinds, verbs, names, namespaces, cluster });
         }
         permissions
     }

@@ -7,11 +7,11 @@ use serde_json::{Map, Value};
 use super::directives::{Directives, Ownership, Phase};
 use super::helm::{HOOK_ANNOTATION, HookMark, hook_mark, sort_hooks};
 use super::{
-    APPLICATION_ANNOTATION, HERITAGE, HERITAGE_LABEL, HelmHook, HookEvent, MAINTENANCE_LABEL, OBJECTS_MAX, PlanInput,
-    Problem, Refused, ReleaseObject, Rendered,
+    APPLICATION_ANNOTATION, HERITAGE, HERITAGE_LABEL, HelmHook, HookEvent, MAINTENANCE_LABEL, MODULE_LABEL,
+    OBJECTS_MAX, PlanInput, Problem, Refused, ReleaseObject, Rendered,
 };
-use crate::grant::{INSTANCE_LABEL, PACKAGE_LABEL, Scope};
-use crate::identity::{Gvk, ObjectRef};
+use crate::grant::{INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, is_record};
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 
 /// Rendered objects, sorted by what becomes of them.
 pub(super) struct Accepted {
@@ -104,7 +104,8 @@ struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// A definition of `crds/`: it is not the release's, gets no labels and never goes.
+    /// A definition of `crds/`: it is not the release's and never goes. Applications share theirs; that of a module is marked as
+    /// its own.
     fn definition(&mut self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
         drop_nulls(&mut object);
         let target = self.target(&mut object, &source)?;
@@ -117,7 +118,11 @@ impl Judge<'_> {
                 hint: "move the object to templates/".to_owned(),
             });
         }
-        place(&mut object, &target).map_err(|why| Problem {
+        let placed = place(&mut object, &target).and_then(|()| match self.input.application.is_module() {
+            true => stamp(&mut object, &target, self.input, false),
+            false => Ok(()),
+        });
+        placed.map_err(|why| Problem {
             reason: "BadManifest".to_owned(),
             source_file: source.clone(),
             what: target.to_string(),
@@ -156,7 +161,7 @@ impl Judge<'_> {
         let mark = hook_mark(&object, &directives);
         // Helm does not mark hooks either; here they are, so that nothing of a package is without an owner.
         let placed = place(&mut object, &target).and_then(|()| match directives.ownership {
-            Ownership::Release => stamp(&mut object, &target, self.input),
+            Ownership::Release => stamp(&mut object, &target, self.input, self.input.maintenance),
             Ownership::Anyone => Ok(()),
         });
         if let Err(why) = placed {
@@ -196,22 +201,39 @@ impl Judge<'_> {
             let hint = "use a name that the API server accepts, such as 'web-2' or 'web.config'";
             return Err(problem("BadManifest", target.to_string(), why.to_owned(), hint));
         }
-        if let Some(why) = belongs_to_host(&target, object) {
+        let application = self.input.application;
+        // What belongs to nobody keeps the labels that it was rendered with.
+        if let Some(owner) = object.pointer("/metadata/labels").and_then(|labels| labels.get(INSTANCE_LABEL)?.as_str())
+            && let Some(module) = owner.strip_prefix(ApplicationId::MODULE_PREFIX)
+            && owner != application.label()
+        {
+            let why = format!("its label {INSTANCE_LABEL} is that of module '{module}'");
+            return Err(problem("ForeignObject", target.to_string(), why, "leave the label out"));
+        }
+        if let Some(why) = belongs_to_host(application, &target, object) {
             let hint = "leave the object out of the templates";
             return Err(problem("HostObject", target.to_string(), why.to_owned(), hint));
         }
         let kind = (target.gvk.group.clone(), target.gvk.kind.clone());
-        let Some(scope) = self.defined.get(&kind).copied().or_else(|| (self.scope_of)(&target.gvk)) else {
+        // The cluster first: a definition that calls Namespace a namespaced kind must not get it past the grant.
+        let Some(scope) = (self.scope_of)(&target.gvk).or_else(|| self.defined.get(&kind).copied()) else {
             let why = format!("the cluster does not serve {}", target.gvk);
             let hint = "install what defines the kind first, or add its CustomResourceDefinition to the package";
             return Err(problem("KindNotServed", target.to_string(), why, hint));
         };
-        let application = self.input.application;
         match scope {
             Scope::Namespaced => {
                 if target.namespace.is_empty() {
                     application.namespace().clone_into(&mut target.namespace);
-                } else if target.namespace != application.namespace() {
+                } else if application.is_module() && !application.may_enter(&target.namespace) {
+                    let why = "metadata.namespace is not the name of a namespace".to_owned();
+                    return Err(problem(
+                        "BadManifest",
+                        target.to_string(),
+                        why,
+                        "use at most 63 lower-case letters, digits and '-'",
+                    ));
+                } else if !application.may_enter(&target.namespace) {
                     let own = application.namespace();
                     let why = format!("an application may only have objects in its namespace '{own}'");
                     return Err(problem("ForeignNamespace", target.to_string(), why, "leave metadata.namespace out"));
@@ -281,16 +303,19 @@ fn bad_object_name(target: &ObjectRef) -> Option<&'static str> {
 /// What no package may bring, and no release may remove: a forged release record would make the host believe that objects
 /// of others are its own to delete, and the host's own kinds decide about packages. Says why.
 #[must_use]
-pub fn belongs_to_host(target: &ObjectRef, object: &Value) -> Option<&'static str> {
+pub fn belongs_to_host(application: &ApplicationId, target: &ObjectRef, object: &Value) -> Option<&'static str> {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
-    let defines = target.gvk.group == "apiextensions.k8s.io" && target.name.ends_with(".deckhouse.io");
-    if target.gvk.group == HOST_GROUP || (defines && text("/spec/group").is_none_or(|group| group == HOST_GROUP)) {
+    let plural = target.name.strip_suffix(".deckhouse.io").filter(|_| target.gvk.group == "apiextensions.k8s.io");
+    let defines = plural.is_some_and(|plural| {
+        text("/spec/group").is_none_or(|group| group == HOST_GROUP)
+            && (is_host_plural(plural) || is_host_kind(application, text("/spec/names/kind").unwrap_or_default()))
+    });
+    if defines || (target.gvk.group == HOST_GROUP && is_host_kind(application, &target.gvk.kind)) {
         Some("the kind belongs to the host")
-    } else if target.name.starts_with("sh.helm.release.v1.")
-        || text("/type") == Some("helm.sh/release.v1")
-        || text("/metadata/labels/owner") == Some("helm")
-    {
+    } else if is_record(&target.name, object) {
         Some("release records belong to the host")
+    } else if application.is_module() && has_host_label(object) {
+        Some("the object belongs to the host")
     } else {
         None
     }
@@ -391,17 +416,20 @@ fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
 }
 
 /// Puts our labels on the metadata of the object itself, never on templates inside it.
-fn stamp(object: &mut Value, target: &ObjectRef, input: &PlanInput<'_>) -> Result<(), String> {
+fn stamp(object: &mut Value, target: &ObjectRef, input: &PlanInput<'_>, maintenance: bool) -> Result<(), String> {
     let metadata = metadata_of(object)?;
     if target.namespace.is_empty() {
         let annotations = text_map(metadata, "annotations")?;
         annotations.insert(APPLICATION_ANNOTATION.to_owned(), input.application.to_string().into());
     }
     let labels = text_map(metadata, "labels")?;
-    labels.insert(INSTANCE_LABEL.to_owned(), input.application.name().into());
+    labels.insert(INSTANCE_LABEL.to_owned(), input.application.label().into());
     labels.insert(PACKAGE_LABEL.to_owned(), input.package.into());
     labels.insert(HERITAGE_LABEL.to_owned(), HERITAGE.into());
-    if input.maintenance {
+    if input.application.is_module() {
+        labels.insert(MODULE_LABEL.to_owned(), input.application.name().into());
+    }
+    if maintenance {
         labels.insert(MAINTENANCE_LABEL.to_owned(), "".into());
     }
     Ok(())

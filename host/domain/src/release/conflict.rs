@@ -110,6 +110,17 @@ pub fn own_rules(objects: &[ReleaseObject]) -> Vec<Rule> {
     rules
 }
 
+/// The rules by which these objects take every field that they set.
+#[must_use]
+pub fn take_all(objects: &[ReleaseObject]) -> Vec<Rule> {
+    let rule = |ReleaseObject { target, .. }: &ReleaseObject| Rule {
+        object: format!("{}/{}", qualified_kind(target), target.name),
+        field: ".".to_owned(),
+        settlement: Settlement::Take,
+    };
+    objects.iter().map(rule).collect()
+}
+
 fn qualified_kind(target: &ObjectRef) -> String {
     match target.gvk.group.as_str() {
         "" => target.gvk.kind.clone(),

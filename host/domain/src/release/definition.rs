@@ -58,6 +58,22 @@ pub fn check_definition(old: &Value, new: &Value) -> Result<(), UnsafeDefinition
     }
 }
 
+/// `new` without its `spec.conversion`, if somebody other than `manager` has registered a webhook in the live definition.
+#[must_use]
+pub fn without_foreign_conversion(live: &Value, new: &Value, manager: &str) -> Option<Value> {
+    let holds = |entry: &Value| {
+        entry["manager"] != manager && entry.pointer("/fieldsV1/f:spec/f:conversion/f:strategy").is_some()
+    };
+    if live["spec"]["conversion"]["strategy"] != "Webhook"
+        || !live["metadata"]["managedFields"].as_array()?.iter().any(holds)
+    {
+        return None;
+    }
+    let mut new = new.clone();
+    new.get_mut("spec")?.as_object_mut()?.remove("conversion")?;
+    Some(new)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -18,7 +18,7 @@ pub struct RemovalInput<'a> {
     pub inventory: &'a [InventoryItem],
     /// Group and kind of the custom resources that the release defines, see [`super::defined_by`].
     pub defined: &'a BTreeSet<(String, String)>,
-    /// The hooks of the release, by event.
+    /// The hooks of the release, by event. Of a module only those that [`crate::grant::allows_rendered`] lets through.
     pub hooks: &'a BTreeMap<HookEvent, Vec<HelmHook>>,
     /// No hook runs: those of a release that cannot be removed otherwise.
     pub skip_hooks: bool,

@@ -189,8 +189,7 @@ fn an_import_that_is_not_granted_is_named_with_its_grant() {
     assert_eq!(import, "barbless:hooks/clock@0.1.0");
     assert_eq!(denial.reason, "InterfaceNotGranted");
     assert!(error.hint().contains("'clock'"), "{}", error.hint());
-    let clock =
-        Grant { interfaces: BTreeSet::from([Interface::PatchCollector, Interface::Clock]), permissions: Vec::new() };
+    let clock = Grant { interfaces: BTreeSet::from([Interface::PatchCollector, Interface::Clock]), ..Grant::none() };
     assert!(sandbox().prepare(&component, &application(), &clock).is_ok());
 }
 

@@ -1,0 +1,126 @@
+//! How far the permissions of a grant reach: verbs, kinds, names and namespaces.
+
+use std::fmt;
+
+use serde_json::Value;
+
+use super::{Decision, Grant, Permission, Verb, deny, has_host_label, is_record, kinds, matches_glob};
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
+
+/// Where objects are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place<'a> {
+    Cluster,
+    Namespace(&'a str),
+    AllNamespaces,
+}
+
+impl<'a> Place<'a> {
+    fn of(namespace: &'a str) -> Self {
+        if namespace.is_empty() { Self::Cluster } else { Self::Namespace(namespace) }
+    }
+}
+
+/// What one permission has to cover as a whole.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    pub(super) application: &'a ApplicationId,
+    pub(super) verb: Verb,
+    pub(super) gvk: &'a Gvk,
+    /// Nothing for all names.
+    pub(super) name: Option<&'a str>,
+    pub(super) place: Place<'a>,
+}
+
+impl<'a> Wanted<'a> {
+    pub(super) fn apply(application: &'a ApplicationId, target: &'a ObjectRef) -> Self {
+        let ObjectRef { gvk, namespace, name } = target;
+        Self { application, verb: Verb::Apply, gvk, name: Some(name), place: Place::of(namespace) }
+    }
+
+    pub(super) fn is_in(&self, grant: &Grant) -> bool {
+        let wildcard = !kinds::gives_rights(self.gvk);
+        let listed =
+            |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
+        grant.permissions.iter().any(|line| {
+            line.verbs.contains(&self.verb)
+                && listed(&line.api_groups, &self.gvk.group)
+                && listed(&line.kinds, &self.gvk.kind)
+                && self.has_place(grant, line)
+                && self.has_name(grant, line)
+        })
+    }
+
+    fn has_place(&self, grant: &Grant, line: &Permission) -> bool {
+        let mut patterns = line.namespaces.iter().flatten();
+        match self.place {
+            Place::Cluster => line.cluster,
+            Place::AllNamespaces => self.application.is_module() && patterns.any(|it| it == "*"),
+            Place::Namespace(name) if !self.application.may_enter(name) => false,
+            Place::Namespace(name) if line.namespaces.is_none() => name == self.application.namespace(),
+            // A Pod there could run as the operator, and its Secrets are there.
+            Place::Namespace(name) if grant.operator_namespace.as_deref() == Some(name) => {
+                patterns.any(|it| it == name)
+            }
+            Place::Namespace(name) => patterns.any(|it| matches_glob(it, name)),
+        }
+    }
+
+    fn has_name(&self, grant: &Grant, line: &Permission) -> bool {
+        let mut patterns = line.names.iter().flatten();
+        match self.name {
+            Some(name) if self.is_host_namespace(grant) => patterns.any(|it| it == name),
+            _ if line.names.is_none() => true,
+            Some(name) => patterns.any(|it| matches_glob(it, name)),
+            // A watch of all names needs a permission for all names.
+            None => patterns.any(|it| it == "*"),
+        }
+    }
+
+    /// Whether it is a Namespace with which the operator, or the records of all modules, would go.
+    fn is_host_namespace(&self, grant: &Grant) -> bool {
+        self.application.is_module()
+            && self.gvk.group.is_empty()
+            && self.gvk.kind == "Namespace"
+            && self.name.is_some()
+            && [Some(self.application.namespace()), grant.operator_namespace.as_deref()].contains(&self.name)
+    }
+
+    /// The denial, with the permission that is missing.
+    pub(super) fn not_granted(&self, grant: &Grant, what: &impl fmt::Display) -> Decision {
+        let (verb, kind, name) = (self.verb.as_str(), &self.gvk.kind, self.name.unwrap_or("*"));
+        let group = if self.gvk.group.is_empty() { "\"\"" } else { &self.gvk.group };
+        let (place, more) = match self.place {
+            Place::Cluster if self.is_host_namespace(grant) => {
+                (String::new(), format!(", names: [{name}], cluster: true"))
+            }
+            Place::Cluster => (String::new(), ", cluster: true".to_owned()),
+            Place::Namespace(own) if own == self.application.namespace() => (String::new(), String::new()),
+            Place::Namespace(other) => (format!(" in namespace '{other}'"), format!(", namespaces: [{other}]")),
+            Place::AllNamespaces => (" in all namespaces".to_owned(), ", namespaces: [\"*\"]".to_owned()),
+        };
+        deny(
+            "NotGranted",
+            what,
+            format!("'{verb}' on {kind} {name:?}{place} is not granted"),
+            format!("add to permissions and grant: {{apiGroups: [{group}], kinds: [{kind}], verbs: [{verb}]{more}}}"),
+        )
+    }
+}
+
+/// May a package see this object, which a watch or a read that [`super::allows`] let through has brought? A module sees no
+/// release record, no Secret of the host, and nothing that only a wildcard would give it of the host's namespaces.
+#[must_use]
+pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    let name = metadata["name"].as_str().unwrap_or_default();
+    let is = |kind: &str| gvk.group.is_empty() && gvk.kind == kind;
+    let is_record = (is("Secret") || is("ConfigMap")) && is_record(name, object);
+    if !application.is_module() {
+        let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
+        return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));
+    }
+    let place = Place::of(metadata["namespace"].as_str().unwrap_or_default());
+    let is_hidden = is_record || (is("Secret") && has_host_label(object));
+    !is_hidden && Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place }.is_in(grant)
+}
