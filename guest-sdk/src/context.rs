@@ -139,7 +139,9 @@ impl Context {
     /// # Errors
     /// `ObjectInvalid` if the object, its metadata or its labels are no JSON object.
     pub fn label(&self, object: &mut Value) -> Result<()> {
-        object::set_label(object, object::INSTANCE_LABEL, &self.instance().name)
+        let instance = self.instance();
+        let prefix = if instance.is_module { "module." } else { "" };
+        object::set_label(object, object::INSTANCE_LABEL, &[prefix, &instance.name].concat())
     }
 
     /// As [`Context::label`], for an object that is being made.

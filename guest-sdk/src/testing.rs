@@ -133,6 +133,22 @@ impl TestContext {
         self
     }
 
+    /// The hook runs for the module of this name.
+    #[must_use]
+    pub fn module(mut self, name: impl Into<String>) -> Self {
+        self.state.instance.name = name.into();
+        self.state.instance.is_module = true;
+        self
+    }
+
+    /// The labels of a namespace, for bindings with `namespace_labels`. Namespaces that a test does not mention have none.
+    #[must_use]
+    pub fn namespace_labels(mut self, namespace: &str, labels: &[(&str, &str)]) -> Self {
+        let labels: Value = labels.iter().copied().collect();
+        self.state.namespaces.push(json!({"metadata": {"name": namespace, "labels": labels}}));
+        self
+    }
+
     /// Name and version of the package.
     #[must_use]
     pub fn package(mut self, name: impl Into<String>, version: impl Into<String>) -> Self {
@@ -148,11 +164,13 @@ impl TestContext {
         self
     }
 
-    /// A change of an object leads to the run. Several calls make one run with several changes.
+    /// A change of an object leads to the run. Several calls make one run with several changes. An object of another
+    /// namespace is `<namespace>/<name>`.
     #[must_use]
     pub fn change(mut self, binding: impl Into<String>, event: WatchEventType, name: impl Into<String>) -> Self {
-        let namespace = self.state.instance.namespace.clone();
-        let change = Change { binding: binding.into(), event, namespace, name: name.into() };
+        let name = name.into();
+        let (namespace, name) = name.split_once('/').unwrap_or((&self.state.instance.namespace, &name));
+        let change = Change { binding: binding.into(), event, namespace: namespace.to_owned(), name: name.to_owned() };
         match &mut self.trigger {
             Trigger::Events(changes) => changes.push(change),
             other => *other = Trigger::Events(vec![change]),
@@ -228,7 +246,7 @@ impl TestContext {
         }
         for (name, given) in std::mem::take(&mut self.snapshots) {
             let binding = bindings.iter().find(|binding| binding.name == name);
-            self.state.snapshots.insert(name, state::contents(given, binding));
+            self.state.snapshots.insert(name, state::contents(given, binding, &self.state.namespaces));
         }
         if let Trigger::Events(changes) = &self.trigger {
             self.state.changes.clone_from(changes);
@@ -449,8 +467,10 @@ impl Default for State {
                 namespace: "default".to_owned(),
                 package_name: "test-package".to_owned(),
                 package_version: "0.1.0".to_owned(),
+                is_module: false,
             },
             snapshots: std::collections::BTreeMap::new(),
+            namespaces: Vec::new(),
             changes: Vec::new(),
             // 2025-01-01T00:00:00Z
             now_unix_ms: 1_735_689_600_000,

@@ -37,6 +37,7 @@ mod release;
 mod report;
 mod requests;
 mod seed;
+mod selection;
 pub(crate) mod settings;
 pub mod shown;
 mod spans;

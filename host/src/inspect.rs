@@ -208,6 +208,12 @@ fn describe(binding: &Binding) -> (String, String) {
             if !kubernetes.name_selector.is_empty() {
                 what.push_str(&format!(", names {}", kubernetes.name_selector.join(", ")));
             }
+            if !kubernetes.namespace_names.is_empty() {
+                what.push_str(&format!(", namespaces {}", kubernetes.namespace_names.join(", ")));
+            }
+            if let Some(selector) = &kubernetes.namespace_labels {
+                what.push_str(&format!(", namespace labels {}", serde_json::to_value(selector).unwrap_or(Value::Null)));
+            }
             if let Some(selector) = &kubernetes.label_selector {
                 what.push_str(&format!(", labels {}", serde_json::to_value(selector).unwrap_or(Value::Null)));
             }

@@ -244,6 +244,7 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
     let (mut synchronization, mut wait, mut keep_full_objects) = (None, None, None);
     let mut projection: Option<Projection> = None;
     let mut events = None;
+    let (mut namespaces, mut namespace_labels) = (None, None);
     let inside;
     parenthesized!(inside in input);
     each(&inside, |word, input| {
@@ -255,6 +256,8 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
             "group" => once(&mut group, &word, filled(input)?),
             "names" => once(&mut names, &word, strings(input)?),
             "labels" => once(&mut labels, &word, parse_labels(input)?),
+            "namespaces" => once(&mut namespaces, &word, some_strings(input)?),
+            "namespace_labels" => once(&mut namespace_labels, &word, parse_labels(input)?),
             "field_selector" => once(&mut fields, &word, field_requirements(input)?),
             "fields" | "jq" | "filter" => {
                 if projection.is_some() {
@@ -275,7 +278,8 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
             _ => Err(unknown(
                 &word,
                 "`name`, `api_version`, `kind`, `names`, `labels`, `field_selector`, `fields`, `jq`, `filter`, \
-                 `events`, `synchronization`, `wait`, `keep_full_objects`, `group` or `include_snapshots_from`",
+                 `events`, `synchronization`, `wait`, `keep_full_objects`, `group`, `include_snapshots_from`, \
+                 `namespaces` or `namespace_labels`",
             )),
         }
     })?;
@@ -296,6 +300,8 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
         keep_full_objects: keep_full_objects.unwrap_or(false),
         group,
         include_snapshots_from: included.unwrap_or_default(),
+        namespaces: namespaces.unwrap_or_default(),
+        namespace_labels,
     })
 }
 

@@ -91,6 +91,8 @@ pub(crate) struct Kubernetes {
     pub(crate) keep_full_objects: bool,
     pub(crate) group: Option<String>,
     pub(crate) include_snapshots_from: Vec<String>,
+    pub(crate) namespaces: Vec<String>,
+    pub(crate) namespace_labels: Option<Labels>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

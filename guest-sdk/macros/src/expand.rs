@@ -247,7 +247,11 @@ fn build_kubernetes(binding: &Kubernetes) -> TokenStream {
         keep_full_objects,
         group,
         include_snapshots_from,
+        namespaces,
+        namespace_labels,
     } = binding;
+    let namespaces = strings(namespaces);
+    let namespace_labels = option(namespace_labels.as_ref().map(build_labels));
     let names = strings(names);
     let labels = option(labels.as_ref().map(build_labels));
     let fields = fields.iter().map(|requirement| {
@@ -287,6 +291,8 @@ fn build_kubernetes(binding: &Kubernetes) -> TokenStream {
             keep_full_objects: #keep_full_objects,
             group: #group,
             include_snapshots_from: #included,
+            namespace_names: #namespaces,
+            namespace_labels: #namespace_labels,
         })
     }
 }
@@ -350,14 +356,14 @@ fn to_json(declaration: &Declaration) -> Value {
 }
 
 fn kubernetes_to_json(binding: &Kubernetes) -> Value {
-    let labels = binding.labels.as_ref().map(|labels| {
+    let selector = |labels: &Labels| {
         let expressions: Vec<Value> = labels
             .expressions
             .iter()
             .map(|it| json!({"key": it.key, "operator": it.operator.wit(), "values": it.values}))
             .collect();
         json!({"match-labels": labels.equal, "match-expressions": expressions})
-    });
+    };
     let fields: Vec<Value> =
         binding.fields.iter().map(|it| json!({"field": it.field, "equals": it.equals, "value": it.value})).collect();
     let filter = match &binding.projection {
@@ -371,7 +377,9 @@ fn kubernetes_to_json(binding: &Kubernetes) -> Value {
         "api-version": binding.api_version,
         "kind": binding.kind,
         "name-selector": binding.names,
-        "label-selector": labels,
+        "label-selector": binding.labels.as_ref().map(selector),
+        "namespace-names": binding.namespaces,
+        "namespace-labels": binding.namespace_labels.as_ref().map(selector),
         "field-selector": fields,
         "filter": filter,
         "execute-on-events": binding.events.iter().map(|event| event.wit()).collect::<Vec<_>>(),

@@ -29,6 +29,7 @@ use proc_macro::TokenStream;
 /// `field_selector("status.phase" = "Running")`; one projection of `fields("/metadata/name", "/data")`, `jq = "…"` and
 /// `filter` (the function with `#[filter]`); `events(added, modified, deleted)` (all without it, none with `events()`);
 /// `synchronization = false`, `wait = false`, `keep_full_objects`, `group = "…"`, `include_snapshots_from("other")`.
+/// A module sees all namespaces, or those that `namespaces("a", "b")` and `namespace_labels("team" exists)` both select.
 ///
 /// ```ignore
 /// #[hook(name = "password", before_helm, order = 10, kubernetes(

@@ -23,6 +23,8 @@ pub(crate) struct State {
     pub(crate) values: Value,
     pub(crate) settings: Value,
     pub(crate) instance: Identity,
+    /// Namespace objects.
+    pub(super) namespaces: Vec<Value>,
     pub(crate) snapshots: BTreeMap<String, Contents>,
     pub(crate) changes: Vec<Change>,
     pub(crate) now_unix_ms: u64,
@@ -157,14 +159,16 @@ impl State {
 
 /// What the snapshot of a binding holds, given what the test said.
 #[expect(clippy::panic, reason = "a wrong test is told so at once")]
-pub(super) fn contents(given: Given, binding: Option<&KubernetesBinding>) -> Contents {
+pub(super) fn contents(given: Given, binding: Option<&KubernetesBinding>, namespaces: &[Value]) -> Contents {
     let mut entries = match given {
         Given::NotSynchronised(reason) => return Contents::NotSynchronised(reason),
         Given::Projections(projections) => {
             projections.into_iter().map(|value| entry_of(&value, value.clone(), None)).collect()
         }
         Given::Objects(objects) => {
-            let selected = objects.into_iter().filter(|object| binding.is_none_or(|binding| selects(binding, object)));
+            let selected = objects.into_iter().filter(|object| {
+                binding.is_none_or(|binding| selects(binding, object) && selects_namespace(binding, object, namespaces))
+            });
             let project_one = |object: Value| {
                 let Some(binding) = binding else { return entry_of(&object, object.clone(), Some(object.clone())) };
                 let Some(projection) = project(&binding.filter, &object) else {
@@ -198,6 +202,13 @@ fn selects(binding: &KubernetesBinding, object: &Value) -> bool {
         (value == requirement.value) == requirement.equals
     });
     named && labelled && fields
+}
+
+fn selects_namespace(binding: &KubernetesBinding, object: &Value, namespaces: &[Value]) -> bool {
+    let name = &object["metadata"]["namespace"];
+    let namespace = namespaces.iter().rfind(|it| it["metadata"]["name"] == *name).unwrap_or(&Value::Null);
+    (binding.namespace_names.is_empty() || binding.namespace_names.iter().any(|wanted| name == wanted))
+        && binding.namespace_labels.as_ref().is_none_or(|selector| labels_match(selector, namespace))
 }
 
 fn labels_match(selector: &LabelSelector, object: &Value) -> bool {

@@ -290,7 +290,7 @@ fn what_the_host_tells_of_a_run_arrives() {
         .change("pods", WatchEventType::Deleted, "b")
         .run(|ctx| {
             assert_eq!((ctx.attempt(), ctx.is_dry_run()), (3, true));
-            let Identity { name, namespace, package_name, package_version } = ctx.instance().clone();
+            let Identity { name, namespace, package_name, package_version, .. } = ctx.instance().clone();
             let identity = [name.as_str(), &namespace, &package_name, &package_version];
             assert_eq!(identity, ["blog", "ns", "miniflux", "1.2.3"]);
             let Trigger::Events(changes) = ctx.trigger() else { panic!("events") };
@@ -388,4 +388,21 @@ fn optional_exports_answer_for_what_does_not_fit() {
     assert_eq!(health("true"), Some(Health::new(Status::Healthy, "ok")));
     assert_eq!(health("false"), None);
     assert_eq!(health("7").map(|health| health.status), Some(Status::Unknown));
+}
+
+#[crate::hook(kubernetes(name = "maps", api_version = "v1", kind = "ConfigMap", namespaces("a", "b"), namespace_labels("team" exists)))]
+fn across(ctx: &mut Context) -> Result<()> {
+    let seen: Vec<String> = ctx.snapshot("maps")?.iter().map(|item| item.namespace()).collect();
+    assert_eq!(seen, ["b"]);
+    assert_eq!(ctx.labelled(json!({}))?["metadata"]["labels"][crate::object::INSTANCE_LABEL], "module.dns");
+    ctx.values().set("/done", &true)
+}
+
+#[test]
+fn a_module_selects_namespaces_by_name_and_label() {
+    let maps = ["a", "b", "c"].map(|namespace| json!({"metadata": {"namespace": namespace, "name": "x"}}));
+    let test = TestContext::builder().module("dns").objects("maps", maps.to_vec());
+    let outcome =
+        test.namespace_labels("b", &[("team", "x")]).namespace_labels("c", &[("team", "x")]).run_hook::<across>();
+    assert_eq!(outcome.values["done"], true);
 }

@@ -109,3 +109,7 @@ pub(crate) const SHARED_WATCH_BACKLOG: usize = 256;
 /// How long the others wait in all for one that does not keep up. A filter takes microseconds; one that takes seconds an
 /// object gets a watch of its own.
 pub(crate) const SHARED_WATCH_PATIENCE: Duration = Duration::from_secs(1);
+/// Pause before a watch lists anew because other namespaces match: those that change together share one list.
+pub(crate) const NAMESPACES_GATHER: Duration = Duration::from_millis(500);
+/// Most names of namespaces that such a watch collects between two lists.
+pub(crate) const NAMESPACES_REMEMBERED: usize = 10_000;

@@ -26,6 +26,7 @@ use crate::discovery::Resource;
 use crate::error::{Error, chain};
 use crate::limits::{PAGE, UNSERVED_PAUSE, UNSERVED_PAUSE_MAX, WATCH_PAUSE, WATCH_PAUSE_MAX, WATCH_WELL};
 
+mod namespaces;
 mod patience;
 mod shared;
 

@@ -387,6 +387,8 @@ impl Checker<'_> {
             api_version,
             kind,
             name_selector,
+            namespace_names,
+            namespace_labels,
             label_selector,
             field_selector,
             filter,
@@ -404,6 +406,10 @@ impl Checker<'_> {
             self.report("BadKind", &format!("{path}.{field}"), message, Some("for example apps/v1 and Deployment"));
         }
         self.name_selector(&format!("{path}.nameSelector"), name_selector);
+        self.namespace_names(&format!("{path}.namespaceNames"), namespace_names);
+        if let Some(selector) = namespace_labels {
+            self.label_selector(&format!("{path}.namespaceLabels"), selector);
+        }
         if let Some(selector) = label_selector {
             self.label_selector(&format!("{path}.labelSelector"), selector);
         }
@@ -466,6 +472,19 @@ impl Checker<'_> {
                 self.report("BadNameSelector", path, format!("'{}' is no name of an object", shown(name)), hint);
             } else if !seen.insert(name) {
                 self.report("BadNameSelector", path, format!("'{name}' is there twice"), None);
+            }
+        }
+    }
+
+    fn namespace_names(&mut self, path: &str, names: &[String]) {
+        if !self.few(path, names.len()) {
+            return;
+        }
+        for (index, name) in names.iter().enumerate() {
+            if crate::identity::dns_label("namespace", name).is_err() {
+                let hint = name.contains('*').then_some("names are compared as they are; select namespaces by label");
+                let message = format!("'{}' is not the name of a namespace", shown(name));
+                self.report("BadNameSelector", &self.item(path, index), message, hint);
             }
         }
     }

@@ -32,6 +32,8 @@ pub(crate) fn objects(name: &str) -> KubernetesBinding {
         name: name.to_owned(),
         api_version: "v1".to_owned(),
         kind: "ConfigMap".to_owned(),
+        namespace_names: Vec::new(),
+        namespace_labels: None,
         name_selector: Vec::new(),
         label_selector: None,
         field_selector: Vec::new(),

@@ -24,6 +24,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::hook::KubernetesBinding;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
 use crate::operation::{Action, Operation};
@@ -365,6 +366,33 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
         }
         Request::Operate { operation, scope } => allows_operation(application, grant, operation, scope),
     }
+}
+
+/// May a hook have this binding of objects of this kind?
+#[must_use]
+pub fn allows_binding(
+    application: &ApplicationId,
+    grant: &Grant,
+    binding: &KubernetesBinding,
+    gvk: &Gvk,
+    scope: Scope,
+) -> Decision {
+    let what = format!("watch of {gvk}");
+    let (namespaces, by_label) = (&binding.namespace_names, binding.namespace_labels.is_some());
+    if by_label && !application.is_module() {
+        let why = "hooks of an application see its own namespace only";
+        return deny("ForeignNamespace", &what, why, "remove the namespace selector");
+    }
+    if application.is_module() && scope == Scope::Cluster && (by_label || !namespaces.is_empty()) {
+        return deny(
+            "BadBinding",
+            &what,
+            "the kind is cluster-scoped and has no namespace",
+            "remove the namespace selector",
+        );
+    }
+    // Labels can come to any namespace, so they narrow nothing that a grant could count on.
+    allows(application, grant, Request::Watch { gvk, names: &binding.name_selector, namespaces, scope })
 }
 
 /// May the templates of a package have this object? The host applies what they render with its own rights, so they may

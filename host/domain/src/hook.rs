@@ -124,6 +124,12 @@ pub struct KubernetesBinding {
     /// Names; empty selects all.
     #[serde(default)]
     pub name_selector: Vec<String>,
+    /// Names of namespaces; empty selects that of an application, and all for a module.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub namespace_names: Vec<String>,
+    /// Labels that must hold of the namespace, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace_labels: Option<Box<LabelSelector>>,
     /// Labels that must hold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label_selector: Option<LabelSelector>,

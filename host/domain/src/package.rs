@@ -300,6 +300,14 @@ impl Package {
         }
         let (bindings, more) = v1::load(&source);
         problems.extend(more);
+        if let Some(manifest) = manifest.as_ref().filter(|_| !is_module) {
+            problems.extend(bindings.values().flat_map(v1::Configuration::across_namespaces));
+            if let Some(index) = manifest.permissions.iter().position(|line| line.namespaces.is_some()) {
+                let pointer = format!("/permissions/{index}/namespaces");
+                let problem = Problem::new("ForeignNamespace", file, &pointer, "only modules reach other namespaces");
+                problems.push(problem.hint("remove the key: an application has its own namespace"));
+            }
+        }
         let has_chart = source.get("Chart.yaml").is_some() || source.below("templates/").next().is_some();
         match manifest {
             Some(manifest) if problems.is_empty() => Ok(Self {

@@ -23,6 +23,9 @@ pub struct Instance {
     pub package_name: String,
     /// Version of the package.
     pub package_version: String,
+    /// It is a module.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_module: bool,
 }
 
 /// Everything that goes into a run. Two runs of one component with the same input have the same outcome.

@@ -157,29 +157,35 @@ fn binding(binding: wit::Binding) -> domain::Binding {
     }
 }
 
+fn label_selector(selector: wit::LabelSelector) -> domain::LabelSelector {
+    domain::LabelSelector {
+        match_labels: selector.match_labels,
+        match_expressions: selector
+            .match_expressions
+            .into_iter()
+            .map(|requirement| domain::LabelRequirement {
+                key: requirement.key,
+                operator: match requirement.operator {
+                    wit::LabelOperator::In => domain::LabelOperator::In,
+                    wit::LabelOperator::NotIn => domain::LabelOperator::NotIn,
+                    wit::LabelOperator::Exists => domain::LabelOperator::Exists,
+                    wit::LabelOperator::DoesNotExist => domain::LabelOperator::DoesNotExist,
+                },
+                values: requirement.values,
+            })
+            .collect(),
+    }
+}
+
 fn kubernetes_binding(binding: wit::KubernetesBinding) -> domain::KubernetesBinding {
     domain::KubernetesBinding {
         name: binding.name,
         api_version: binding.api_version,
         kind: binding.kind,
         name_selector: binding.name_selector,
-        label_selector: binding.label_selector.map(|selector| domain::LabelSelector {
-            match_labels: selector.match_labels,
-            match_expressions: selector
-                .match_expressions
-                .into_iter()
-                .map(|requirement| domain::LabelRequirement {
-                    key: requirement.key,
-                    operator: match requirement.operator {
-                        wit::LabelOperator::In => domain::LabelOperator::In,
-                        wit::LabelOperator::NotIn => domain::LabelOperator::NotIn,
-                        wit::LabelOperator::Exists => domain::LabelOperator::Exists,
-                        wit::LabelOperator::DoesNotExist => domain::LabelOperator::DoesNotExist,
-                    },
-                    values: requirement.values,
-                })
-                .collect(),
-        }),
+        namespace_names: binding.namespace_names,
+        namespace_labels: binding.namespace_labels.map(label_selector).map(Box::new),
+        label_selector: binding.label_selector.map(label_selector),
         field_selector: binding
             .field_selector
             .into_iter()

@@ -7,11 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{Observation, WatchSpec};
+use barbless_cluster::Observation;
 use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::grant::Scope;
-use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
-use barbless_domain::identity::Gvk;
+use barbless_domain::hook::{Change, KubernetesBinding, Projection};
 use barbless_domain::limits::{
     CHANGES_PER_RUN, FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, SYNCHRONISATION_WAIT, WATCH_INTERRUPTED, WATCH_QUIET,
 };
@@ -27,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Context;
 use super::instance::LoadedPackage;
+use super::selection::{Selection, Sharing};
 
 /// The tasks of all bindings. They end when this is dropped.
 pub(super) struct Bindings {
@@ -88,8 +87,8 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
     context.instance.data().snapshots = stores;
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
-            let spec = match watch_spec(context, &package, hook, binding).await {
-                Ok(spec) => spec,
+            let selection = match Selection::of(context, &package, hook, binding).await {
+                Ok(selection) => selection,
                 Err(failure) => return Err(Answer::Failed(failure)),
             };
             let (tell, synced) = oneshot::channel();
@@ -102,7 +101,7 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
                 binding: binding.clone(),
                 problem,
             };
-            tasks.spawn(watched.run(spec, tell, opened.clone()));
+            tasks.spawn(watched.run(selection, tell, opened.clone()));
         }
     }
     tasks.spawn(schedules(Arc::clone(context), Arc::clone(&package), opened));
@@ -178,28 +177,6 @@ pub(super) async fn stop(context: &Context) {
     context.instance.data().snapshots.clear();
 }
 
-pub(super) async fn watch_spec(
-    context: &Context,
-    package: &LoadedPackage,
-    hook: &HookDeclaration,
-    binding: &KubernetesBinding,
-) -> Result<WatchSpec, Failure> {
-    let gvk = Gvk::parse(&binding.api_version, &binding.kind)
-        .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
-    // A kind that is not served yet is looked up again by the watch; until then it counts as namespaced, which only
-    // narrows what is seen.
-    let scope = context.services.cluster.resolve(&gvk).await.map_or(Scope::Namespaced, |resource| resource.scope);
-    // When the package was loaded the kind may not have been served yet, so the grant is asked again.
-    super::package::allows_watch(context, package, &hook.name, binding, &gvk, scope)?;
-    Ok(WatchSpec {
-        gvk,
-        namespace: (scope == Scope::Namespaced).then(|| context.instance.id.namespace().to_owned()),
-        names: binding.name_selector.clone(),
-        labels: binding.label_selector.clone(),
-        fields: binding.field_selector.clone(),
-    })
-}
-
 /// An object could not be projected.
 struct FilterFailed;
 
@@ -239,14 +216,14 @@ impl Interruption {
 }
 
 impl Watched {
-    async fn run(self, spec: WatchSpec, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
+    async fn run(self, selection: Selection, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
         let mut tell = Some(tell);
         let mut held: Vec<Change> = Vec::new();
         let mut list: Vec<Projected> = Vec::new();
         let mut pause = FILTER_PAUSE_FIRST;
         let mut interruption = Interruption::default();
         let mut broken = false;
-        let mut events = self.context.services.cluster.observe(spec.clone()).boxed();
+        let mut events = selection.observe(&self.context, Sharing::Shared);
         loop {
             let is_open = *opened.borrow_and_update();
             if is_open && !held.is_empty() {
@@ -296,7 +273,7 @@ impl Watched {
                     drop(std::mem::replace(&mut events, futures::stream::pending().boxed()));
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(FILTER_PAUSE_MAX);
-                    events = self.context.services.cluster.observe_alone(spec.clone()).boxed();
+                    events = selection.observe(&self.context, Sharing::Alone);
                     continue;
                 }
             }

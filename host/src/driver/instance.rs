@@ -288,6 +288,7 @@ impl Instance {
             namespace: self.id.namespace().to_owned(),
             package_name: package.manifest.name.clone(),
             package_version: package.manifest.version.to_string(),
+            is_module: self.id.is_module(),
         }
     }
 

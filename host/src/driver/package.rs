@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::{Failure, Loaded};
-use barbless_domain::grant::{self, Request, Scope};
+use barbless_domain::grant::{self, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::{PackageType, Problem};
@@ -147,8 +147,9 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         }
     }
     let mut problems = v1::replace(&mut declarations, &package.bindings);
-    let namespace = context.instance.id.namespace();
-    problems.extend(package.bindings.values().flat_map(|configuration| configuration.outside(namespace)));
+    if !id.is_module() {
+        problems.extend(package.bindings.values().flat_map(|configuration| configuration.outside(id.namespace())));
+    }
     if !problems.is_empty() {
         return Err(failure_of(&problems));
     }
@@ -177,9 +178,13 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
             // Validated just now.
             let gvk = Gvk::parse(&binding.api_version, &binding.kind)
                 .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
-            let scope =
-                context.services.cluster.resolve(&gvk).await.map_or(Scope::Namespaced, |resource| resource.scope);
-            allows_watch(context, &loaded, hook.name(), binding, &gvk, scope)?;
+            let allows = |scope| allows_watch(context, &loaded, hook.name(), binding, &gvk, scope);
+            match context.services.cluster.resolve(&gvk).await {
+                Ok(resource) => allows(resource.scope)?,
+                // Definitions of modules come later. The grant is asked again when the watch starts.
+                Err(_) if id.is_module() => allows(Scope::Cluster).or_else(|_| allows(Scope::Namespaced))?,
+                Err(_) => allows(Scope::Namespaced)?,
+            }
         }
     }
     Ok(loaded)
@@ -194,9 +199,7 @@ pub(super) fn allows_watch(
     gvk: &Gvk,
     scope: Scope,
 ) -> Result<(), Failure> {
-    let namespaces = [context.instance.id.namespace().to_owned()];
-    let request = Request::Watch { gvk, names: &binding.name_selector, namespaces: &namespaces, scope };
-    grant::allows(&context.instance.id, &package.grant, request).into_result().map_err(|denial| {
+    grant::allows_binding(&context.instance.id, &package.grant, binding, gvk, scope).into_result().map_err(|denial| {
         let message = format!("hook '{hook}', binding '{}': {}: {}", binding.name, denial.what, denial.why);
         Failure::new(&denial.reason, message).hint(denial.hint)
     })
@@ -295,8 +298,7 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
     }
     let settings = context.instance.data().wanted.clone();
     let own = values_of(&package, settings, Patches::default(), None).map_err(|problems| failure_of(&problems))?;
-    let mut values = Value::clone(&own.computed().values);
-    values["global"] = platform.global();
+    let values = Arc::clone(&own.with_global(platform.global()).computed().values);
     let instance = Arc::new(context.instance.identity(&package.package));
     for LinkedComponent { path, prepared, .. } in package.enablers.iter().map(Arc::as_ref) {
         let reason = prepared.why_disabled(&instance, &values).await.answer.map_err(|error| {

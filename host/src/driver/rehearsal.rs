@@ -14,7 +14,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use barbless_cluster::{ForeseenOperation, WatchEvent};
+use barbless_cluster::{ForeseenOperation, Observation};
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Desired, Event, Failure};
 use barbless_domain::hook::{Stage, Trigger};
@@ -32,6 +32,7 @@ use tokio::sync::mpsc;
 use super::bindings::Trouble;
 use super::instance::LoadedPackage;
 pub(crate) use super::release::Planned;
+use super::selection::{Selection, Sharing};
 use super::{Context, Instance, Services, bindings, hooks, jq, package, release};
 use crate::plan::secrets::told::{Said, told};
 
@@ -197,8 +198,8 @@ async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
             let name = format!("{}/{}", hook.name, binding.name);
-            let spec = bindings::watch_spec(context, &package, hook, binding).await?;
-            let events = context.services.cluster.watch(spec);
+            let selection = Selection::of(context, &package, hook, binding).await?;
+            let events = selection.observe(context, Sharing::Alone);
             let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, first_list(events)).await;
             let objects = first
                 .unwrap_or(Err(Trouble::Silence))
@@ -219,13 +220,16 @@ async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
 }
 
 /// The first complete list of a watch, or why there is none.
-async fn first_list(events: impl futures::Stream<Item = WatchEvent>) -> Result<Vec<Arc<Value>>, Trouble> {
+async fn first_list(events: impl futures::Stream<Item = Observation>) -> Result<Vec<Arc<Value>>, Trouble> {
     let mut events = pin!(events);
+    let mut objects = Vec::new();
     while let Some(event) = events.next().await {
         match event {
-            WatchEvent::Synced(objects) => return Ok(objects),
-            WatchEvent::Failed { reason, message } => return Err(Trouble::Watch(format!("{reason}: {message}"))),
-            WatchEvent::Applied(_) | WatchEvent::Deleted(_) => {}
+            Observation::ListBegins => objects.clear(),
+            Observation::Listed(object) => objects.push(object),
+            Observation::ListEnds => return Ok(objects),
+            Observation::Failed { reason, message } => return Err(Trouble::Watch(format!("{reason}: {message}"))),
+            Observation::Applied(_) | Observation::Deleted(_) => {}
         }
     }
     Err(Trouble::Watch("the watch ended".to_owned()))

@@ -23,6 +23,7 @@ fn record(hook: &str, end: RunEnd, metrics: Vec<Measurement>) -> RunRecord {
         namespace: "demo".into(),
         package_name: "web-shop".into(),
         package_version: "1.0.0".into(),
+        is_module: false,
     };
     RunRecord {
         id: 1,

@@ -273,6 +273,7 @@ impl Webhook {
             namespace: id.namespace().to_owned(),
             package_name: version.package().to_owned(),
             package_version: version.version().to_string(),
+            is_module: false,
         });
         for (path, component) in Arc::clone(self).compile(package).await?.components {
             if !component.has(World::CheckSettings) {

@@ -12,7 +12,13 @@ use serde_json::json;
 use super::*;
 
 fn instance() -> Instance {
-    Instance { name: "web".into(), namespace: "demo".into(), package_name: "p".into(), package_version: "1.0.0".into() }
+    Instance {
+        name: "web".into(),
+        namespace: "demo".into(),
+        package_name: "p".into(),
+        package_version: "1.0.0".into(),
+        is_module: false,
+    }
 }
 
 fn record(application: &str) -> RunRecord {

@@ -43,7 +43,7 @@ fn the_section_says_what_the_declaration_says() {
                 },
                 "field-selector": [], "filter": {"fields": ["/metadata/name"]}, "execute-on-events": ["added"],
                 "execute-on-synchronization": true, "wait-for-synchronization": false, "keep-full-objects": false,
-                "group": "g", "include-snapshots-from": [],
+                "group": "g", "include-snapshots-from": [], "namespace-names": [], "namespace-labels": null,
             }},
         ],
     });

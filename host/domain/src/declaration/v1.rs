@@ -64,8 +64,9 @@ pub struct Configuration {
     pub allow_failure: bool,
     /// How often it may run.
     pub rate_limit: Option<RateLimit>,
-    /// Namespaces that its bindings name, each with the problem that it is in every other one.
-    namespaces: Vec<(String, Problem)>,
+    /// Namespaces that its bindings name, each with the problem that it is in every other one; no name for a selector
+    /// that is a problem in all.
+    namespaces: Vec<(Option<String>, Problem)>,
     /// Where the filters of kubernetes bindings stand, by name of the binding, as problems of which nothing is said yet.
     filters: BTreeMap<String, Problem>,
 }
@@ -92,10 +93,15 @@ impl Configuration {
         }
     }
 
+    /// What is wrong with it for an application wherever that is: bindings that select several namespaces.
+    pub fn across_namespaces(&self) -> impl Iterator<Item = Problem> {
+        self.namespaces.iter().filter(|(name, _)| name.is_none()).map(|(_, problem)| problem.clone())
+    }
+
     /// What is wrong with it for an application in a namespace: bindings that name another one.
     #[must_use]
     pub fn outside(&self, namespace: &str) -> Vec<Problem> {
-        let outside = self.namespaces.iter().filter(|(name, _)| name != namespace);
+        let outside = self.namespaces.iter().filter(|(name, _)| name.as_deref() != Some(namespace));
         outside.map(|(_, problem)| problem.clone()).collect()
     }
 
@@ -183,7 +189,7 @@ fn unknown_hook(hook: &str, configuration: &Configuration, components: &[Compone
 
 struct Parser<'a> {
     reader: Reader<'a>,
-    namespaces: Vec<(String, Problem)>,
+    namespaces: Vec<(Option<String>, Problem)>,
     filters: BTreeMap<String, Problem>,
     policies: Vec<Policy>,
 }

@@ -56,7 +56,7 @@ fn remove(pointer: &str) -> ValuesChange {
 
 fn refused(result: Result<Values, Vec<Problem>>) -> Vec<String> {
     result
-        .map(|values| values.computed)
+        .map(|values| values.own)
         .unwrap_err()
         .into_iter()
         .map(|problem| format!("{}: {problem}", problem.reason))

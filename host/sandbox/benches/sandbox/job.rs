@@ -98,6 +98,7 @@ fn input(hook: &str, trigger: Trigger, pods: Vec<Value>) -> RunInput {
             namespace: NAMESPACE.to_owned(),
             package_name: "bench".to_owned(),
             package_version: "1.0.0".to_owned(),
+            is_module: false,
         },
         values: Arc::new(json!({"replicas": 1})),
         settings: Arc::new(json!({})),

@@ -31,6 +31,7 @@ impl instance::Host for State {
             namespace: of.namespace.clone(),
             package_name: of.package_name.clone(),
             package_version: of.package_version.clone(),
+            is_module: of.is_module,
         })
     }
 }

@@ -75,6 +75,7 @@ pub(crate) fn instance() -> Instance {
         namespace: "demo".to_owned(),
         package_name: "webshop".to_owned(),
         package_version: "1.2.3".to_owned(),
+        is_module: false,
     }
 }
 

@@ -44,6 +44,7 @@ fn compared(recorded: &Trace, replayed: &Trace, show: bool) -> Vec<String> {
             namespace: "demo".into(),
             package_name: "p".into(),
             package_version: "1.0.0".into(),
+            is_module: false,
         },
         values: Arc::new(json!({})),
         settings: Arc::new(json!({})),

@@ -64,9 +64,8 @@ impl<'a> Parser<'a> {
             .member(node, "fieldSelector")
             .map(|node| self.field_selector(&node, !name_selector.is_empty()))
             .unwrap_or_default();
-        if let Some(namespace) = self.member(node, "namespace") {
-            self.namespace(&namespace);
-        }
+        let (namespace_names, namespace_labels) =
+            self.member(node, "namespace").map(|node| self.namespace(&node)).unwrap_or_default();
         let keep_full = self.flag_member(node, "keepFullObjectsInMemory").unwrap_or(true);
         let filter = match self.text_member(node, "jqFilter") {
             Some((pointer, program)) => {
@@ -97,6 +96,8 @@ impl<'a> Parser<'a> {
             api_version,
             kind,
             name_selector,
+            namespace_names,
+            namespace_labels,
             label_selector,
             field_selector,
             // Without a filter the projection is the object, and one of them is enough.
@@ -238,36 +239,34 @@ impl<'a> Parser<'a> {
         Some(requirement)
     }
 
-    /// Hooks of an application see its namespace. Which one that is, is known when the application is; until then the
-    /// names are remembered.
-    fn namespace(&mut self, node: &At<'a>) {
-        const HINT: &str = "remove it: objects of the application's own namespace are selected anyway";
+    /// Names and labels of namespaces. Whose hooks these are is not known yet, so what an application would be told is
+    /// remembered.
+    fn namespace(&mut self, node: &At<'a>) -> (Vec<String>, Option<Box<LabelSelector>>) {
         if !self.says_something(node, &["nameSelector", "labelSelector"]) {
-            return;
+            return (Vec::new(), None);
         }
-        if let Some(labels) = self.member(node, "labelSelector") {
-            let message = "namespaces cannot be selected by labels: hooks of an application see its own namespace only";
-            self.report("ForeignNamespace", &labels.pointer, message, Some(HINT));
-        }
-        let Some(names) = self.member(node, "nameSelector") else { return };
-        let Some((pointer, mut names)) = self.match_names(&names) else { return };
+        let (pointer, mut names) =
+            self.member(node, "nameSelector").and_then(|names| self.match_names(&names)).unwrap_or_default();
+        self.checker().namespace_names(&pointer, &names);
         names.sort();
         names.dedup();
         match names.as_slice() {
             [] => {}
-            [name] => {
-                let name = shown(name);
-                let message =
-                    format!("selects the namespace '{name}': hooks of an application see its own namespace only");
-                let problem = self.reader.document.problem("ForeignNamespace", &pointer, message).hint(HINT);
-                self.namespaces.push((names.swap_remove(0), problem));
-            }
-            names => {
-                let message =
-                    format!("selects {} namespaces: hooks of an application see its own namespace only", names.len());
-                self.report("ForeignNamespace", &pointer, message, Some(HINT));
-            }
+            [name] => self.foreign_unless_in(Some(name), &pointer, &format!("selects the namespace '{}'", shown(name))),
+            names => self.foreign_unless_in(None, &pointer, &format!("selects {} namespaces", names.len())),
         }
+        let labels = self.member(node, "labelSelector").map(|labels| {
+            self.foreign_unless_in(None, &labels.pointer, "namespaces cannot be selected by labels");
+            Box::new(self.label_selector(&labels))
+        });
+        (names, labels)
+    }
+
+    fn foreign_unless_in(&mut self, namespace: Option<&String>, pointer: &str, what: &str) {
+        let message = format!("{what}: hooks of an application see its own namespace only");
+        let problem = self.reader.document.problem("ForeignNamespace", pointer, message);
+        let hint = "remove it: objects of the application's own namespace are selected anyway";
+        self.namespaces.push((namespace.cloned(), problem.hint(hint)));
     }
 
     fn events(&mut self, node: &At<'a>, key: &str) -> Option<Vec<WatchEventType>> {

@@ -396,8 +396,6 @@ kubernetes:
   mode: Snapshot
 "#,
         Refused(&[
-            "ForeignNamespace kubernetes[0].namespace.nameSelector.matchNames",
-            "ForeignNamespace kubernetes[0].namespace.labelSelector",
             "DeadField kubernetes[0].resynchronizationPeriod",
             "DeadField kubernetes[0].mode",
         ]),
