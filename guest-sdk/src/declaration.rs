@@ -4,8 +4,8 @@ use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::{Context, Result};
 
 pub use wit::{
-    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelRequirement, LabelSelector,
-    Projection, RateLimit, ScheduleBinding, WatchEventType,
+    AdmissionBinding, AdmissionRule, Binding, ConversionBinding, FieldRequirement, HookDeclaration, KubernetesBinding,
+    LabelOperator, LabelRequirement, LabelSelector, Projection, RateLimit, ScheduleBinding, WatchEventType,
 };
 
 /// A hook. `#[hook]` implements it for a type that has the name of the function.

@@ -92,6 +92,7 @@ pub mod snapshot;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
 pub mod values;
+pub mod webhook;
 
 #[doc(hidden)]
 #[path = "private.rs"]
@@ -117,6 +118,7 @@ pub mod prelude {
     pub use crate::patches::{ObjectRef, Propagation, Subresource};
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::testing::TestContext;
+    pub use crate::webhook::Admission;
     pub use crate::{Change, Context, Error, Result, Trigger, WatchEventType, log};
     pub use crate::{assess_health, check_enabled, check_settings, filter, hook};
     pub use serde::{Deserialize, Serialize};

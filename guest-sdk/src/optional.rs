@@ -7,7 +7,7 @@ pub use health_assessor::exports::barbless::hooks::assess_health::{Health, Statu
 pub use settings_checker::exports::barbless::hooks::check_settings::Verdict;
 
 impl Verdict {
-    /// The settings can be used.
+    /// The settings can be used, or the request to a webhook may pass.
     pub fn allow() -> Self {
         Self::Allow(Vec::new())
     }

@@ -41,6 +41,7 @@ mod document;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
+mod webhook;
 
 use state::{Contents, State};
 
@@ -251,6 +252,7 @@ impl TestContext {
         if let Trigger::Events(changes) = &self.trigger {
             self.state.changes.clone_from(changes);
         }
+        let values = self.state.values.clone();
         let state = Rc::new(RefCell::new(self.state));
         let run = wit::Context { trigger: self.trigger, attempt: self.attempt, dry_run: self.dry_run };
         let mut ctx = Context::new(run, host::Collector::new(Rc::clone(&state)));
@@ -264,7 +266,9 @@ impl TestContext {
             operations: state.operations.clone(),
             logs: state.logs.clone(),
             metrics: state.metrics.clone(),
-            result,
+            request: state.request.clone(),
+            answer: state.answers.first().cloned(),
+            result: result.and_then(|()| webhook::check(&state, &values)),
         }
     }
 }
@@ -276,6 +280,8 @@ pub struct Outcome {
     values: Value,
     logs: Vec<LogLine>,
     metrics: Vec<Measurement>,
+    request: Value,
+    answer: Option<crate::webhook::Answer>,
     result: Result<()>,
 }
 
@@ -478,6 +484,8 @@ impl Default for State {
             operations: Vec::new(),
             logs: Vec::new(),
             metrics: Vec::new(),
+            request: Value::Null,
+            answers: Vec::new(),
         }
     }
 }

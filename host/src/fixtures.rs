@@ -268,6 +268,7 @@ fn actual_of(tried: Tried) -> Actual {
     let error = shown::error(&outcome.end).or(refused);
     let changes: &[_] = if error.is_none() { &outcome.values } else { &[] };
     Actual {
+        answer: outcome.reply.as_ref().map(|reply| reply.document()).unwrap_or_default(),
         changed: save::excerpt(&values, changes),
         metrics: if error.is_none() { shown::measurements(&outcome.metrics) } else { Vec::new() },
         error,

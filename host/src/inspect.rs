@@ -219,5 +219,15 @@ fn describe(binding: &Binding) -> (String, String) {
             }
             ("kubernetes".to_owned(), what)
         }
+        Binding::Validating(webhook) | Binding::Mutating(webhook) => {
+            let kind = binding.webhook().map_or("", |(kind, _)| kind.as_str());
+            let rules =
+                webhook.rules.iter().map(|rule| format!("{} {}", rule.operations.join(","), rule.resources.join(",")));
+            (kind.to_owned(), format!("{}: {}", webhook.name, Vec::from_iter(rules).join("; ")))
+        }
+        Binding::Conversion(conversion) => {
+            let steps = Vec::from_iter(conversion.steps().map(|(from, to)| format!("{from} to {to}"))).join(", ");
+            ("conversion".to_owned(), format!("{}: {} {steps}", conversion.name, conversion.crd_name))
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod tests;
+mod webhook;
 
 use proc_macro2::{Span, TokenStream};
 use syn::parse::{Parse, ParseStream, Parser};
@@ -50,12 +51,16 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                 bindings.push((Binding::Kubernetes(Box::new(kubernetes(input, span)?)), span));
                 Ok(())
             }
+            "validating" => webhook::admission(input, span).map(|it| bindings.push((Binding::Validating(it), span))),
+            "mutating" => webhook::admission(input, span).map(|it| bindings.push((Binding::Mutating(it), span))),
+            "conversion" => webhook::conversion(input, span).map(|it| bindings.push((Binding::Conversion(it), span))),
             other => {
                 let Some(lifecycle) = Lifecycle::parse(other) else {
                     return Err(unknown(
                         &word,
                         "a binding (`on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, \
-                         `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`) or an option \
+                         `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`, `validating`, \
+                         `mutating`, `conversion`) or an option \
                          (`name`, `queue`, `order`, `allow_failure`, `rate_limit`)",
                     ));
                 };

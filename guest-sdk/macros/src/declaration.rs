@@ -21,6 +21,35 @@ pub(crate) enum Binding {
     Lifecycle(Lifecycle, i32),
     Schedule { name: String, crontab: String },
     Kubernetes(Box<Kubernetes>),
+    Validating(Box<Admission>),
+    Mutating(Box<Admission>),
+    Conversion(Conversion),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Admission {
+    pub(crate) name: String,
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) ignore_failure: bool,
+    pub(crate) timeout_seconds: u32,
+    pub(crate) labels: Option<Labels>,
+    pub(crate) namespace_labels: Option<Labels>,
+    pub(crate) conditions: Vec<(String, String)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Rule {
+    pub(crate) group: String,
+    pub(crate) version: String,
+    pub(crate) resources: Vec<String>,
+    pub(crate) operations: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Conversion {
+    pub(crate) name: String,
+    pub(crate) crd: String,
+    pub(crate) steps: Vec<(String, String)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

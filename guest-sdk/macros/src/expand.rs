@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod tests;
+mod webhook;
 
 use proc_macro2::{Literal, TokenStream};
 use quote::{format_ident, quote};
@@ -229,6 +230,9 @@ fn build_binding(binding: &Binding) -> TokenStream {
             })
         },
         Binding::Kubernetes(kubernetes) => build_kubernetes(kubernetes),
+        Binding::Validating(admission) => webhook::build_admission(&quote!(Validating), admission),
+        Binding::Mutating(admission) => webhook::build_admission(&quote!(Mutating), admission),
+        Binding::Conversion(conversion) => webhook::build_conversion(conversion),
     }
 }
 
@@ -342,6 +346,11 @@ fn to_json(declaration: &Declaration) -> Value {
             Binding::Lifecycle(lifecycle, order) => json!({ lifecycle.wit(): order }),
             Binding::Schedule { name, crontab } => json!({"schedule": {"name": name, "crontab": crontab}}),
             Binding::Kubernetes(kubernetes) => json!({"kubernetes": kubernetes_to_json(kubernetes)}),
+            Binding::Validating(admission) => json!({"validating": webhook::admission_to_json(admission)}),
+            Binding::Mutating(admission) => json!({"mutating": webhook::admission_to_json(admission)}),
+            Binding::Conversion(it) => {
+                json!({"conversion": {"name": it.name, "crd-name": it.crd, "conversions": it.steps}})
+            }
         })
         .collect();
     json!({
@@ -356,14 +365,6 @@ fn to_json(declaration: &Declaration) -> Value {
 }
 
 fn kubernetes_to_json(binding: &Kubernetes) -> Value {
-    let selector = |labels: &Labels| {
-        let expressions: Vec<Value> = labels
-            .expressions
-            .iter()
-            .map(|it| json!({"key": it.key, "operator": it.operator.wit(), "values": it.values}))
-            .collect();
-        json!({"match-labels": labels.equal, "match-expressions": expressions})
-    };
     let fields: Vec<Value> =
         binding.fields.iter().map(|it| json!({"field": it.field, "equals": it.equals, "value": it.value})).collect();
     let filter = match &binding.projection {
@@ -377,9 +378,9 @@ fn kubernetes_to_json(binding: &Kubernetes) -> Value {
         "api-version": binding.api_version,
         "kind": binding.kind,
         "name-selector": binding.names,
-        "label-selector": binding.labels.as_ref().map(selector),
+        "label-selector": binding.labels.as_ref().map(labels_to_json),
         "namespace-names": binding.namespaces,
-        "namespace-labels": binding.namespace_labels.as_ref().map(selector),
+        "namespace-labels": binding.namespace_labels.as_ref().map(labels_to_json),
         "field-selector": fields,
         "filter": filter,
         "execute-on-events": binding.events.iter().map(|event| event.wit()).collect::<Vec<_>>(),
@@ -389,4 +390,13 @@ fn kubernetes_to_json(binding: &Kubernetes) -> Value {
         "group": binding.group,
         "include-snapshots-from": binding.include_snapshots_from,
     })
+}
+
+fn labels_to_json(labels: &Labels) -> Value {
+    let expressions: Vec<Value> = labels
+        .expressions
+        .iter()
+        .map(|it| json!({"key": it.key, "operator": it.operator.wit(), "values": it.values}))
+        .collect();
+    json!({"match-labels": labels.equal, "match-expressions": expressions})
 }

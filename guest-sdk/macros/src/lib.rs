@@ -20,6 +20,7 @@ use proc_macro::TokenStream;
 /// | `before_all`, `after_all` | around a converge of all modules, with an order as above; for global hooks only |
 /// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | at times: five fields, or six with seconds first |
 /// | `kubernetes(…)` | when cluster objects change |
+/// | `validating(…)`, `mutating(…)`, `conversion(…)` | when the API server asks; modules only |
 ///
 /// and options of the hook: `name = "…"` (the name of the function otherwise), `queue = "…"`, `allow_failure`,
 /// `rate_limit(min_interval_ms = 1000, burst = 3)`.
@@ -30,6 +31,12 @@ use proc_macro::TokenStream;
 /// `filter` (the function with `#[filter]`); `events(added, modified, deleted)` (all without it, none with `events()`);
 /// `synchronization = false`, `wait = false`, `keep_full_objects`, `group = "…"`, `include_snapshots_from("other")`.
 /// A module sees all namespaces, or those that `namespaces("a", "b")` and `namespace_labels("team" exists)` both select.
+///
+/// In `validating(…)` and `mutating(…)`: `name = "replicas.example.com"` and at least one
+/// `rule(api_version = "apps/v1", resources("deployments"), operations("CREATE", "UPDATE"))`; `labels(…)`,
+/// `namespace_labels(…)`, `condition("name" = "CEL")`, `ignore_failure`, `timeout_seconds = 10`.
+///
+/// In `conversion(…)`: `crd = "baskets.example.com"` and `steps("v1" -> "v2", "v2" -> "v1")`; `name` (that of the CRD otherwise).
 ///
 /// ```ignore
 /// #[hook(name = "password", before_helm, order = 10, kubernetes(

@@ -92,3 +92,11 @@ pub(crate) fn next_u64() -> u64 {
 pub(crate) fn random_bytes(len: u32) -> Vec<u8> {
     with(|state| state.random_bytes(len))
 }
+
+pub(crate) fn review_request() -> String {
+    with(|state| state.request.to_string())
+}
+
+pub(crate) fn respond(answer: &crate::webhook::Answer) {
+    with(|state| state.answers.push(answer.clone()));
+}

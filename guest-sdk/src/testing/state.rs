@@ -32,6 +32,8 @@ pub(crate) struct State {
     pub(crate) operations: Vec<Operation>,
     pub(crate) logs: Vec<LogLine>,
     pub(crate) metrics: Vec<Measurement>,
+    pub(crate) request: Value,
+    pub(crate) answers: Vec<crate::webhook::Answer>,
 }
 
 #[derive(Debug, Clone)]

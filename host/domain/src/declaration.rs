@@ -5,6 +5,7 @@
 //! say itself why a hook runs, in a configuration of shell-operator ([`v1`]): then the same is checked with its lines.
 
 pub mod v1;
+mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -138,6 +139,7 @@ impl Hooks {
                 });
             }
         }
+        problems.extend(webhooks::clashes(hooks.values()));
         problems.truncate(PROBLEMS_MAX);
         if problems.is_empty() { Ok(Self { hooks }) } else { Err(problems) }
     }
@@ -216,8 +218,7 @@ impl Hooks {
     #[must_use]
     pub fn queues(&self) -> BTreeSet<&str> {
         let queued = self.hooks.values().filter(|hook| {
-            let lifecycle = |binding: &Binding| matches!(binding, Binding::Lifecycle { .. });
-            !hook.declaration.bindings.iter().all(lifecycle)
+            hook.declaration.bindings.iter().any(|it| matches!(it, Binding::Schedule(_) | Binding::Kubernetes(_)))
         });
         queued.map(|hook| hook.declaration.queue.as_str()).collect()
     }
@@ -332,6 +333,9 @@ impl Checker<'_> {
                 Binding::Lifecycle { stage, .. } => ("stage", stage.as_str()),
                 Binding::Schedule(schedule) => ("schedule", schedule.name.as_str()),
                 Binding::Kubernetes(kubernetes) => ("kubernetes binding", kubernetes.name.as_str()),
+                Binding::Validating(webhook) => ("validating webhook", webhook.name.as_str()),
+                Binding::Mutating(webhook) => ("mutating webhook", webhook.name.as_str()),
+                Binding::Conversion(conversion) => ("conversion binding", conversion.name.as_str()),
             };
             if !seen.insert(key) {
                 let message = format!("the {} '{}' is there twice", key.0, shown(key.1));
@@ -346,6 +350,8 @@ impl Checker<'_> {
                     }
                 }
                 Binding::Kubernetes(kubernetes) => self.kubernetes(&path, kubernetes, &snapshots),
+                Binding::Validating(webhook) | Binding::Mutating(webhook) => self.webhook(&path, webhook),
+                Binding::Conversion(conversion) => self.conversion(&path, conversion),
             }
         }
         schedules
@@ -534,10 +540,6 @@ impl Checker<'_> {
             Some((prefix, name)) => (Some(prefix), name),
             None => (None, key),
         };
-        let subdomain = |prefix: &str| {
-            prefix.len() <= NAME_CHARACTERS
-                && prefix.split('.').all(|label| crate::identity::dns_label("label prefix", label).is_ok())
-        };
         if !qualified(name) || name.is_empty() || !prefix.is_none_or(subdomain) {
             let hint = Some("for example app.kubernetes.io/name");
             self.report("BadLabelSelector", path, format!("'{}' is no name of a label", shown(key)), hint);
@@ -618,6 +620,10 @@ impl Checker<'_> {
             }
         }
     }
+}
+
+fn subdomain(name: &str) -> bool {
+    name.len() <= NAME_CHARACTERS && name.split('.').all(|label| crate::identity::dns_label("label", label).is_ok())
 }
 
 /// The part of a label's name behind the prefix, or a label's value; empty is fine.

@@ -35,6 +35,7 @@ mod patch;
 mod reach;
 #[cfg(test)]
 mod tests;
+mod webhook;
 
 pub(crate) use kinds::{is_host_kind, is_host_plural};
 pub use object::{allows_object, check_result};
@@ -42,6 +43,7 @@ pub(crate) use object::{has_host_label, is_record};
 pub use patch::check_patch;
 pub use reach::sees;
 use reach::{Place, Wanted};
+pub(crate) use webhook::tampered;
 
 /// Label that says to which application an object belongs.
 pub const INSTANCE_LABEL: &str = "packages.deckhouse.io/instance";
@@ -70,13 +72,15 @@ pub enum Interface {
     Clock,
     /// Seeded random numbers.
     Random,
+    /// Reading and answering a request to a webhook binding.
+    Review,
     /// `wasi:*`, with nothing behind it.
     Wasi,
 }
 
 impl Interface {
     /// All of them.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::PatchCollector,
         Self::Snapshots,
         Self::Values,
@@ -86,6 +90,7 @@ impl Interface {
         Self::Metrics,
         Self::Clock,
         Self::Random,
+        Self::Review,
         Self::Wasi,
     ];
 
@@ -102,6 +107,7 @@ impl Interface {
             Self::Metrics => "metrics",
             Self::Clock => "clock",
             Self::Random => "random",
+            Self::Review => "review",
             Self::Wasi => "wasi",
         }
     }
@@ -127,6 +133,10 @@ pub enum Verb {
     Patch,
     /// `delete`.
     Delete,
+    /// See and refuse requests of others, by a validating webhook.
+    Validate,
+    /// See, refuse and change them, by a mutating webhook.
+    Mutate,
 }
 
 impl Verb {
@@ -139,6 +149,8 @@ impl Verb {
             Self::Apply => "apply",
             Self::Patch => "patch",
             Self::Delete => "delete",
+            Self::Validate => "validate",
+            Self::Mutate => "mutate",
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::run::SnapshotItem;
+use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
 /// Queue of a hook that names none.
 pub const DEFAULT_QUEUE: &str = "main";
@@ -85,7 +86,6 @@ pub struct RateLimit {
 }
 
 /// Why a hook runs.
-#[expect(clippy::large_enum_variant, reason = "a package has few bindings, and they are made once")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Binding {
@@ -100,6 +100,25 @@ pub enum Binding {
     Schedule(ScheduleBinding),
     /// When objects change.
     Kubernetes(KubernetesBinding),
+    /// When the API server asks whether a request may pass.
+    Validating(AdmissionBinding),
+    /// The same, and the hook may change the object.
+    Mutating(AdmissionBinding),
+    /// When the API server needs custom resources in another version.
+    Conversion(ConversionBinding),
+}
+
+impl Binding {
+    /// Kind and name of a webhook binding.
+    #[must_use]
+    pub fn webhook(&self) -> Option<(WebhookKind, &str)> {
+        match self {
+            Self::Validating(binding) => Some((WebhookKind::Validating, &binding.name)),
+            Self::Mutating(binding) => Some((WebhookKind::Mutating, &binding.name)),
+            Self::Conversion(binding) => Some((WebhookKind::Conversion, &binding.name)),
+            Self::Lifecycle { .. } | Self::Schedule(_) | Self::Kubernetes(_) => None,
+        }
+    }
 }
 
 /// A schedule.
@@ -240,6 +259,8 @@ pub enum Trigger {
     Synchronization(Vec<String>),
     /// Objects changed.
     Events(Vec<Change>),
+    /// The API server asks a webhook binding.
+    Review(Arc<Review>),
 }
 
 impl Trigger {
@@ -251,6 +272,7 @@ impl Trigger {
             Self::Schedule(_) => "schedule",
             Self::Synchronization(_) => "synchronization",
             Self::Events(_) => "event",
+            Self::Review(review) => review.kind.as_str(),
         }
     }
 }
@@ -285,6 +307,23 @@ impl HookDeclaration {
     pub fn kubernetes(&self) -> impl Iterator<Item = &KubernetesBinding> {
         self.bindings.iter().filter_map(|binding| match binding {
             Binding::Kubernetes(kubernetes) => Some(kubernetes),
+            _ => None,
+        })
+    }
+
+    /// Its validating and mutating bindings.
+    pub fn admissions(&self) -> impl Iterator<Item = (WebhookKind, &AdmissionBinding)> {
+        self.bindings.iter().filter_map(|binding| match binding {
+            Binding::Validating(admission) => Some((WebhookKind::Validating, admission)),
+            Binding::Mutating(admission) => Some((WebhookKind::Mutating, admission)),
+            _ => None,
+        })
+    }
+
+    /// Its conversion bindings.
+    pub fn conversions(&self) -> impl Iterator<Item = &ConversionBinding> {
+        self.bindings.iter().filter_map(|binding| match binding {
+            Binding::Conversion(conversion) => Some(conversion),
             _ => None,
         })
     }

@@ -41,3 +41,4 @@ pub mod schema;
 pub mod snapshot;
 pub mod status;
 pub mod values;
+pub mod webhook;

@@ -194,6 +194,32 @@ pub const BINDINGS_PER_PACKAGE: usize = 1000;
 pub const LAST_KNOWN_BYTES: usize = 8 * 1024 * 1024;
 /// Bindings of one hook.
 pub const BINDINGS_PER_HOOK: usize = 100;
+/// Admission webhooks of one module. The API server calls mutating ones one after the other.
+pub const WEBHOOKS_PER_MODULE: usize = 64;
+/// Pairs of group and resource in the rules of one webhook; each is looked up, and is a term of a match condition.
+pub const WEBHOOK_RESOURCES: usize = 64;
+/// Match conditions of one webhook. Kubernetes takes 64, and one is the host's.
+pub const WEBHOOK_CONDITIONS: usize = 63;
+/// Bytes of one such condition.
+pub const WEBHOOK_CONDITION_BYTES: usize = 4096;
+/// Requests to the webhooks of one module that are worked on at once.
+pub const WEBHOOK_RUNS: usize = 4;
+/// The same with those that wait. More are answered by the failure policy at once.
+pub const WEBHOOK_REQUESTS: usize = 128;
+/// JSON values in one request to a webhook: parsed, each takes up to some hundred bytes.
+pub const WEBHOOK_REQUEST_NODES: u32 = 250_000;
+/// Bytes of the objects in one answer of a hook: as much as the API server takes in a request.
+pub const WEBHOOK_ANSWER_BYTES: usize = 3 * 1024 * 1024;
+/// Warnings of one answer that are kept.
+pub const WEBHOOK_WARNINGS: usize = 16;
+/// Bytes of the log of one webhook run: there may be hundreds of runs a second.
+pub const WEBHOOK_LOG_BYTES: u64 = 16 * 1024;
+/// Records of webhook runs kept for one module beside its [`RUN_RECORDS`]; as many again of those that failed.
+pub const WEBHOOK_RECORDS: usize = 50;
+/// Bytes of the objects that one run converts, unless one alone has more. Longer lists take several runs.
+pub const CONVERSION_BATCH_BYTES: usize = 512 * 1024;
+/// Bytes of all objects of a conversion at any step: twice the largest request.
+pub const CONVERSION_BYTES: usize = 14 * 1024 * 1024;
 /// Series of measurements that one hook has, over all of its runs: as many as one run may have.
 pub const METRIC_SERIES_PER_HOOK: usize = 100;
 /// Series of measurements that the hooks of one application have together. More than a thousand for one application

@@ -208,6 +208,8 @@ pub struct RunOutcome {
     pub log: Vec<LogLine>,
     /// Measurements. To be dropped if the run failed.
     pub metrics: Vec<Measurement>,
+    /// What it answers the API server, in a webhook run.
+    pub reply: Option<crate::webhook::Reply>,
     /// What it cost.
     pub usage: Usage,
 }

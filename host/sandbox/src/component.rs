@@ -324,6 +324,7 @@ fn link(linker: &mut Linker<State>, interface: Interface) -> wasmtime::Result<()
         Interface::Metrics => wit::metrics::add_to_linker::<State, Own>(linker, |state| state),
         Interface::Clock => wit::clock::add_to_linker::<State, Own>(linker, |state| state),
         Interface::Random => wit::random::add_to_linker::<State, Own>(linker, |state| state),
+        Interface::Review => wit::review::add_to_linker::<State, Own>(linker, |state| state),
         Interface::Wasi => wasmtime_wasi::p2::add_to_linker_async(linker),
     }
 }

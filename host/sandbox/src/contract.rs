@@ -2,6 +2,7 @@
 #![allow(unreachable_pub, reason = "the macro writes `pub` for items of a private module")]
 
 use barbless_domain::hook as domain;
+use barbless_domain::webhook::{AdmissionBinding, AdmissionRule, ConversionBinding, WebhookKind};
 use wasmtime::component::{ComponentType, Lift};
 
 wasmtime::component::bindgen!({
@@ -108,6 +109,11 @@ pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
             domain::Trigger::Schedule(name) => wit::Trigger::Schedule(name.clone()),
             domain::Trigger::Synchronization(names) => wit::Trigger::Synchronization(names.clone()),
             domain::Trigger::Events(changes) => wit::Trigger::Events(changes.iter().map(change).collect()),
+            domain::Trigger::Review(review) => match review.kind {
+                WebhookKind::Validating => wit::Trigger::Validating(review.binding.clone()),
+                WebhookKind::Mutating => wit::Trigger::Mutating(review.binding.clone()),
+                WebhookKind::Conversion => wit::Trigger::Conversion(review.binding.clone()),
+            },
         },
         attempt: input.attempt,
         dry_run: input.dry_run,
@@ -154,6 +160,30 @@ fn binding(binding: wit::Binding) -> domain::Binding {
             Binding::Schedule(domain::ScheduleBinding { name: schedule.name, crontab: schedule.crontab })
         }
         wit::Binding::Kubernetes(kubernetes) => Binding::Kubernetes(kubernetes_binding(kubernetes)),
+        wit::Binding::Validating(webhook) => Binding::Validating(admission_binding(webhook)),
+        wit::Binding::Mutating(webhook) => Binding::Mutating(admission_binding(webhook)),
+        wit::Binding::Conversion(wit::ConversionBinding { name, crd_name, conversions }) => {
+            Binding::Conversion(ConversionBinding { name, crd_name, conversions })
+        }
+    }
+}
+
+fn admission_binding(binding: wit::AdmissionBinding) -> AdmissionBinding {
+    let rule = |wit::AdmissionRule { api_groups, api_versions, resources, operations, scope }| AdmissionRule {
+        api_groups,
+        api_versions,
+        resources,
+        operations,
+        scope,
+    };
+    AdmissionBinding {
+        name: binding.name,
+        rules: binding.rules.into_iter().map(rule).collect(),
+        ignore_failure: binding.ignore_failure,
+        timeout_seconds: binding.timeout_seconds,
+        label_selector: binding.label_selector.map(label_selector),
+        namespace_labels: binding.namespace_labels.map(label_selector),
+        match_conditions: binding.match_conditions,
     }
 }
 

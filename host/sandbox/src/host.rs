@@ -4,5 +4,6 @@
 pub(crate) mod patches;
 pub(crate) mod values;
 
+mod review;
 mod simple;
 mod snapshots;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use barbless_domain::hook::Trigger;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
@@ -173,14 +174,21 @@ impl Prepared {
             Ok(Err(error)) => outcome::hook_error(error),
             Err(error) => outcome::failed(&error, &self.limits, state.panic.take()),
         };
-        RunOutcome {
+        let mut outcome = RunOutcome {
             end,
             operations,
             values: state.values.take_changes(),
             log: state.take_log(),
             metrics: state.metrics.take(),
+            reply: state.reply.take(),
             usage,
+        };
+        if let (RunEnd::Ok, Trigger::Review(review)) = (&outcome.end, &input.trigger)
+            && let Some(what) = review.misfit(&outcome)
+        {
+            outcome.end = RunEnd::BadOutput { what };
         }
+        outcome
     }
 
     /// Asks `check-settings`. It sees `log` and `instance` alone.
@@ -306,6 +314,7 @@ fn fault(what: &str) -> RunOutcome {
         values: Vec::new(),
         log: Vec::new(),
         metrics: Vec::new(),
+        reply: None,
         usage: Usage::default(),
     }
 }

@@ -155,6 +155,9 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
     }
     let hooks = Hooks::check(declarations).map_err(|problems| failure_of(&problems))?;
     hooks.check_stages(id).map_err(|problems| failure_of(&problems))?;
+    if !context.instance.id.is_module() {
+        hooks.refuse_webhooks().map_err(|problems| failure_of(&problems))?;
+    }
     let hooks: Vec<Hook> = hooks.iter().cloned().collect();
     let components: BTreeMap<String, Arc<LinkedComponent>> = hooks
         .iter()

@@ -4,12 +4,13 @@
 //! component declares for the hook of that name: bindings, queue, `allowFailure` and rate limit. The text is read strictly
 //! and all of it, so that everything that is wrong is told at once, with its line and its path.
 //!
-//! What an application cannot have (other namespaces, webhooks) and what never did anything (`mode`,
+//! What an application cannot have (other namespaces) and what never did anything (`mode`,
 //! `resynchronizationPeriod`) is refused with the reason rather than ignored: a hook that runs less often than its author
 //! believes is worse than one that is not loaded.
 
 mod kinds;
 mod kubernetes;
+mod webhooks;
 
 use std::collections::BTreeMap;
 
@@ -31,25 +32,6 @@ const ENDING: &str = ".yaml";
 
 /// Hooks that an error names.
 const HOOKS_NAMED: usize = 20;
-
-/// Sections that hosts of other things than applications have.
-const NOT_OFFERED: [(&str, &str, &str); 3] = [
-    (
-        "kubernetesValidating",
-        "validating webhooks are not offered by this host: hooks answer no requests of the API server",
-        "remove it; a ValidatingAdmissionPolicy in templates/ checks objects, the export `check-settings` checks settings",
-    ),
-    (
-        "kubernetesMutating",
-        "mutating webhooks are not offered by this host: hooks answer no requests of the API server",
-        "remove it; a MutatingAdmissionPolicy in templates/ changes objects",
-    ),
-    (
-        "kubernetesCustomResourceConversion",
-        "conversion webhooks are not offered by this host: hooks answer no requests of the API server",
-        "remove it; serve one version, or convert in a Deployment of the package",
-    ),
-];
 
 /// What a configuration says of its hook.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -247,11 +229,6 @@ impl<'a> Parser<'a> {
             let message = "is a key of the v0 form, which is not read";
             self.report("UnknownKey", &join("", LEGACY), message, Some("use `kubernetes`"));
         }
-        for (key, why, hint) in NOT_OFFERED {
-            if root.value.get(key).is_some() {
-                self.report("NotOffered", &join("", key), why, Some(hint));
-            }
-        }
         let rate_limit = self.member(&root, "settings").and_then(|node| self.settings(&node));
         let mut bindings = Vec::new();
         for stage in Stage::ALL {
@@ -274,6 +251,7 @@ impl<'a> Parser<'a> {
         for (node, name) in kubernetes.iter().zip(&snapshots) {
             bindings.extend(self.kubernetes(node, name, &snapshots).map(Binding::Kubernetes));
         }
+        bindings.extend(self.webhooks(&root, &snapshots));
         if bindings.is_empty() && self.reader.problems.is_empty() {
             let hint = Some("bind it with onStartup, beforeHelm, afterHelm, schedule, kubernetes, …");
             self.report("NoBindings", "", "the hook would never run: there is no binding", hint);
@@ -456,6 +434,22 @@ impl<'a> Parser<'a> {
         if let Some((pointer, queue)) = &queue {
             self.checker().queue(pointer, queue);
         }
+        let (group, includes) = self.group_and_includes(node, snapshots);
+        let allow_failure = self.flag_member(node, "allowFailure");
+        let pointer_of = |key: &str, there: bool| match there {
+            true => join(&node.pointer, key),
+            false => node.pointer.clone(),
+        };
+        let has_queue = queue.is_some();
+        self.policies.push(Policy {
+            binding: dotted(&node.pointer),
+            queue: (pointer_of("queue", has_queue), queue.map_or(DEFAULT_QUEUE, |(_, queue)| queue).to_owned()),
+            allow_failure: (pointer_of("allowFailure", allow_failure.is_some()), allow_failure.unwrap_or_default()),
+        });
+        Common { group, includes, has_queue }
+    }
+
+    fn group_and_includes(&mut self, node: &At<'a>, snapshots: &[String]) -> (Option<String>, Vec<String>) {
         let group = self.text_member(node, "group").map(|(pointer, group)| {
             self.checker().name("group", &pointer, group);
             group.to_owned()
@@ -470,18 +464,7 @@ impl<'a> Parser<'a> {
             let snapshots: Vec<&str> = snapshots.iter().map(String::as_str).collect();
             self.checker().includes(&member.pointer, &includes, &snapshots);
         }
-        let allow_failure = self.flag_member(node, "allowFailure");
-        let pointer_of = |key: &str, there: bool| match there {
-            true => join(&node.pointer, key),
-            false => node.pointer.clone(),
-        };
-        let has_queue = queue.is_some();
-        self.policies.push(Policy {
-            binding: dotted(&node.pointer),
-            queue: (pointer_of("queue", has_queue), queue.map_or(DEFAULT_QUEUE, |(_, queue)| queue).to_owned()),
-            allow_failure: (pointer_of("allowFailure", allow_failure.is_some()), allow_failure.unwrap_or_default()),
-        });
-        Common { group, includes, has_queue }
+        (group, includes)
     }
 
     /// The queue and the policy of all bindings.

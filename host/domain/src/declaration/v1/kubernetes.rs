@@ -170,7 +170,7 @@ impl<'a> Parser<'a> {
         !empty
     }
 
-    fn label_selector(&mut self, node: &At<'a>) -> LabelSelector {
+    pub(super) fn label_selector(&mut self, node: &At<'a>) -> LabelSelector {
         let mut selector = LabelSelector::default();
         if !self.says_something(node, &["matchLabels", "matchExpressions"]) {
             return selector;
@@ -278,7 +278,7 @@ impl<'a> Parser<'a> {
     }
 
     /// The meaning of a word.
-    fn word<T: Copy>(&mut self, node: &At<'a>, words: &[(&str, T)]) -> Option<T> {
+    pub(super) fn word<T: Copy>(&mut self, node: &At<'a>, words: &[(&str, T)]) -> Option<T> {
         let text = self.string(node)?;
         let found = words.iter().find(|(word, _)| *word == text);
         if found.is_none() {

@@ -221,46 +221,66 @@ const ROWS: &[(&str, &str, Expected)] = &[
         "{configVersion: v1, kubernetes: [{kind: Pod, executeHookOnSynchronization: ok}]}",
         Refused(&["BadType kubernetes[0].executeHookOnSynchronization"]),
     ),
-    // Hooks of ours answer no requests of the API server, so nothing of them is looked at: rows C20 to C27.
     (
         "C20",
-        r#"{configVersion: v1, kubernetesValidating: [{name: default.example.com, rules: [{apiVersions: ["v1"],
-            apiGroups: [""], resources: [pods], operations: [CREATE]}]}]}"#,
-        Refused(&["NotOffered kubernetesValidating"]),
+        "{configVersion: v1, kubernetesValidating: [{name: default.example.com,
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Accepted(|c| {
+            let [Binding::Validating(it)] = &c.bindings[..] else { panic!("{c:?}") };
+            assert_eq!((it.ignore_failure, it.timeout_seconds, &it.label_selector), (false, 10, &None));
+        }),
     ),
     (
         "C21",
         "{configVersion: v1, kubernetes: [{name: pods, kind: Pod, group: main}],
-            kubernetesValidating: [{name: default.example.com, group: main}]}",
-        Refused(&["NotOffered kubernetesValidating"]),
+            kubernetesValidating: [{name: default.example.com, group: main,
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Accepted(|c| assert_eq!(c.bindings.len(), 2)),
     ),
     (
         "C22",
         "{configVersion: v1, kubernetesMutating: [{name: default.example.com, failurePolicy: Ignore,
-            sideEffects: NoneOnDryRun, timeoutSeconds: 30}]}",
-        Refused(&["NotOffered kubernetesMutating"]),
+            sideEffects: NoneOnDryRun, timeoutSeconds: 30, labelSelector: {matchLabels: {a: b}},
+            namespace: {labelSelector: {matchLabels: {c: d}}},
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Accepted(|c| {
+            let [Binding::Mutating(it)] = &c.bindings[..] else { panic!("{c:?}") };
+            let keys = [&it.label_selector, &it.namespace_labels].map(|it| &*it.as_ref().unwrap().match_labels[0].0);
+            assert_eq!((it.ignore_failure, it.timeout_seconds, keys), (true, 30, ["a", "c"]));
+        }),
     ),
-    ("C23", "{configVersion: v1, kubernetesValidating: [{name: snapshots}]}", Refused(&["NotOffered kubernetesValidating"])),
+    (
+        "C23",
+        "{configVersion: v1, kubernetesValidating: [{name: snapshots,
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Refused(&["BadName kubernetesValidating[0].name"]),
+    ),
     (
         "C24",
-        "{configVersion: v1, kubernetesValidating: [{name: a.b.c, timeoutSeconds: 32}]}",
-        Refused(&["NotOffered kubernetesValidating"]),
+        "{configVersion: v1, kubernetesValidating: [{name: a.b.c, timeoutSeconds: 32,
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Refused(&["BadValue kubernetesValidating[0].timeoutSeconds"]),
     ),
     (
         "C25",
-        "{configVersion: v1, kubernetesValidating: [{name: myCrdValidator, timeoutSeconds: 123}]}",
-        Refused(&["NotOffered kubernetesValidating"]),
+        "{configVersion: v1, kubernetesValidating: [{name: myCrdValidator, timeoutSeconds: 123,
+            rules: [{apiVersions: [v1], apiGroups: [''], resources: [pods], operations: [CREATE]}]}]}",
+        Refused(&["BadName kubernetesValidating[0].name", "BadValue kubernetesValidating[0].timeoutSeconds"]),
     ),
     (
         "C26",
         "{configVersion: v1, kubernetes: [{name: pods, kind: Pod}], kubernetesCustomResourceConversion: [
-            {name: up, crdName: baskets.example.com, conversions: [{fromVersion: v1alpha1, toVersion: v1}]}]}",
-        Refused(&["NotOffered kubernetesCustomResourceConversion"]),
+            {name: up, crdName: baskets.example.com, includeSnapshotsFrom: [pods],
+             conversions: [{fromVersion: v1alpha1, toVersion: example.com/v1}]}]}",
+        Accepted(|c| {
+            let [_, Binding::Conversion(it)] = &c.bindings[..] else { panic!("{c:?}") };
+            assert_eq!(Vec::from_iter(it.steps()), [("v1alpha1", "v1")]);
+        }),
     ),
     (
         "C27",
         "{configVersion: v1, kubernetesCustomResourceConversion: [{name: up}]}",
-        Refused(&["NotOffered kubernetesCustomResourceConversion"]),
+        Refused(&["MissingKey kubernetesCustomResourceConversion[0]"; 2]),
     ),
     (
         "C28",

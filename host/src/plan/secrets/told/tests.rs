@@ -73,6 +73,7 @@ fn input(trigger: Trigger, snapshots: BTreeMap<String, SnapshotState>) -> RunInp
 fn outcome(messages: &[&str], end: RunEnd) -> RunOutcome {
     let line = |text: &&str| LogLine { level: LogLevel::Info, message: (*text).into(), fields: vec![] };
     RunOutcome {
+        reply: None,
         end,
         operations: vec![],
         values: vec![],

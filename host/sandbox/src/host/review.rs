@@ -1,0 +1,52 @@
+//! `review`: the request of a webhook run, and its answer.
+
+use barbless_domain::hook::Trigger;
+use barbless_domain::limits::{STATUS_MESSAGE_BYTES, WEBHOOK_ANSWER_BYTES, WEBHOOK_WARNINGS};
+use barbless_domain::webhook::{Reply, Review};
+use serde_json::Value;
+use wasmtime::Result;
+
+use crate::contract::barbless::hooks::review::{Allowed, Answer, Host};
+use crate::outcome::Stop;
+use crate::state::State;
+use crate::text::shown;
+
+impl State {
+    fn review(&mut self, function: &'static str) -> Result<&Review, Stop> {
+        match &self.run(function)?.trigger {
+            Trigger::Review(review) => Ok(review),
+            _ => Err(Stop::Denied(format!("'{function}' can only be called in a webhook run"))),
+        }
+    }
+}
+
+impl Host for State {
+    fn request(&mut self) -> Result<String> {
+        Ok(serde_json::to_string(&self.review("review.request")?.request)?)
+    }
+
+    fn respond(&mut self, answer: Answer) -> Result<()> {
+        self.review("review.respond")?;
+        if self.reply.is_some() {
+            return Err(Stop::BadOutput("it answered twice".to_owned()).into());
+        }
+        let text = |text: &String| shown(text, STATUS_MESSAGE_BYTES);
+        self.reply = Some(match answer {
+            Answer::Allow(Allowed { warnings, object }) => Reply::Allow {
+                warnings: warnings.iter().take(WEBHOOK_WARNINGS).map(text).collect(),
+                object: parse(object.as_slice())?.pop(),
+            },
+            Answer::Deny(reason) => Reply::Deny(text(&reason)),
+            Answer::Converted(objects) => Reply::Converted(parse(&objects)?),
+        });
+        Ok(())
+    }
+}
+
+fn parse(objects: &[String]) -> Result<Vec<Value>, Stop> {
+    if objects.iter().map(String::len).sum::<usize>() > WEBHOOK_ANSWER_BYTES {
+        return Err(Stop::BadOutput(format!("the objects of its answer have more than {WEBHOOK_ANSWER_BYTES} bytes")));
+    }
+    let parsed: Result<_, _> = objects.iter().map(|text| serde_json::from_str(text)).collect();
+    parsed.map_err(|error| Stop::BadOutput(format!("an object of its answer is no JSON: {error}")))
+}
