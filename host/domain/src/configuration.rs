@@ -72,7 +72,10 @@ struct PlatformSection {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
 struct Rule {
+    #[serde(default)]
     packages: Vec<String>,
+    #[serde(default)]
+    modules: Vec<String>,
     repositories: Option<Vec<String>>,
     namespaces: Option<Vec<String>>,
     #[serde(default)]
@@ -111,6 +114,13 @@ impl Configuration {
             if let Some(Err(bad)) = rule.service_account.as_ref().map(|name| dns_label("ServiceAccount", name)) {
                 reading.refuse(&format!("/grants/{index}/serviceAccount"), &bad);
             }
+            let of_applications = !rule.packages.is_empty() || rule.repositories.is_some() || rule.namespaces.is_some();
+            if rule.packages.is_empty() && rule.modules.is_empty() {
+                reading.refuse(&format!("/grants/{index}"), &"must name `packages` or `modules`");
+            } else if of_applications && !rule.modules.is_empty() {
+                let why = "does not go with `packages`, `repositories` or `namespaces`: give modules a rule of their own";
+                reading.refuse(&format!("/grants/{index}/modules"), &why);
+            }
             grants.push(rule);
         }
         if reading.problems.is_empty() { Ok(Self { platform, grants }) } else { Err(reading.problems) }
@@ -119,17 +129,29 @@ impl Configuration {
     /// What the first rule that matches says of an application.
     #[must_use]
     pub fn trust(&self, repository: &str, package: &str, namespace: &str) -> Trust {
-        let any = |patterns: &[String], name: &str| patterns.iter().any(|pattern| matches_glob(pattern, name));
-        let rule = self.grants.iter().find(|rule| {
+        self.first(|rule| {
             any(&rule.packages, package)
                 && rule.repositories.as_ref().is_none_or(|it| any(it, repository))
                 && rule.namespaces.as_ref().is_none_or(|it| any(it, namespace))
-        });
-        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) = rule.cloned() else {
+        })
+    }
+
+    /// What the first rule that matches says of a module, or of `global`.
+    #[must_use]
+    pub fn trust_in_module(&self, name: &str) -> Trust {
+        self.first(|rule| any(&rule.modules, name))
+    }
+
+    fn first(&self, matches: impl Fn(&&Rule) -> bool) -> Trust {
+        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) = self.grants.iter().find(matches).cloned() else {
             return Trust::default();
         };
         Trust { as_requested, permissions, interfaces, service_account }
     }
+}
+
+fn any(patterns: &[String], name: &str) -> bool {
+    patterns.iter().any(|pattern| matches_glob(pattern, name))
 }
 
 struct Reading<'a> {

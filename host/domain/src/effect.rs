@@ -1,11 +1,15 @@
 //! Everything that an application can ask the world to do.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::event::Answer;
 use crate::hook::Trigger;
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
+use crate::requirement::Platform;
 use crate::status::Status;
 
 /// One thing to do. Each variant with a ticket is answered by one [`crate::event::Event::Answered`] with that ticket.
@@ -153,6 +157,27 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
+    /// Ask the enabled components of a module. Answered with [`Answer::Requirements`]: why they say no.
+    CheckEnabled {
+        /// To be given back.
+        ticket: Ticket,
+        /// With the modules that were enabled before this one.
+        platform: Arc<Platform>,
+    },
+    /// Create or update the custom resource definitions of a module.
+    EnsureCrds {
+        /// To be given back.
+        ticket: Ticket,
+    },
+    /// Register the webhooks of a module, or take them away. Answered with [`Answer::Registered`].
+    SetWebhooks {
+        /// To be given back.
+        ticket: Ticket,
+        /// Which of the two.
+        registered: bool,
+    },
+    /// Tell the scheduler of modules. Not answered.
+    Signal(Signal),
     /// Stop the effect with this ticket. It is still answered.
     Cancel {
         /// Ticket of the other effect.
@@ -162,6 +187,15 @@ pub enum Effect {
     },
     /// Show this status. Not answered: the latest wins.
     WriteStatus(Box<Status>),
+}
+
+/// What a module tells its scheduler.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Signal {
+    /// It has something to do, and no turn.
+    TurnWanted(Cause),
+    /// The turn with this ticket is over.
+    TurnEnded(Ticket, Answer),
 }
 
 impl Effect {
@@ -188,8 +222,11 @@ impl Effect {
             | Self::Undeploy { ticket }
             | Self::PersistDeletion { ticket, .. }
             | Self::PersistSuspension { ticket, .. }
+            | Self::CheckEnabled { ticket, .. }
+            | Self::EnsureCrds { ticket }
+            | Self::SetWebhooks { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
-            Self::Cancel { .. } | Self::WriteStatus(_) => None,
+            Self::Signal(_) | Self::Cancel { .. } | Self::WriteStatus(_) => None,
         }
     }
 }

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::health::ApplicationHealth;
-use crate::hook::{Change, HookDeclaration};
-use crate::pipeline::DeletionStep;
+use crate::hook::{Change, HookDeclaration, Stage};
+use crate::pipeline::{DeletionStep, Turn};
 use crate::queue::Ticket;
 use crate::release::tracking::Tracking;
 use crate::resources::ResourceRequest;
@@ -79,7 +79,7 @@ pub enum Event {
     Observed(Desired),
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
-    /// The requirements were evaluated again; one line for each that is not met.
+    /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.
     Requirements(Vec<String>),
     /// What templates see of the platform changed.
     PlatformChanged,
@@ -112,6 +112,12 @@ pub enum Event {
     Health(std::sync::Arc<ApplicationHealth>),
     /// How far the apply, the rollback or the removal is that is under way. The last of these comes before the answer.
     Tracking(Tracking),
+    /// Modules are being installed or configured, or no longer: meanwhile an application begins nothing.
+    Paused(bool),
+    /// A module gets a turn, or loses it. The effect that is under way goes on.
+    Turn(Option<Turn>),
+    /// Why the converges do not come to an end, or that they did; for the global hooks.
+    Unsettled(Option<Failure>),
     /// Time has passed.
     Tick,
 }
@@ -138,6 +144,8 @@ pub enum Answer {
     Revision(u32),
     /// This step of a suspension is written down.
     Persisted(Option<DeletionStep>),
+    /// Whether the webhooks of the module are registered now.
+    Registered(bool),
     /// What an operator asked for cannot be done, now or later.
     Refused(Failure),
     /// It was stopped because of [`crate::effect::Effect::Cancel`]; or it was so stopped that nothing came of it.
@@ -158,6 +166,17 @@ pub struct Loaded {
     pub release: bool,
     /// Version of the package whose objects were deployed last, if the release has a revision that is deployed.
     pub installed: Option<String>,
+}
+
+impl Loaded {
+    /// The hooks of a stage: by order, then by name.
+    #[must_use]
+    pub fn hooks_at(&self, stage: Stage) -> Vec<String> {
+        let mut found: Vec<(i32, &str)> =
+            self.hooks.iter().filter_map(|hook| Some((hook.order_at(stage)?, hook.name.as_str()))).collect();
+        found.sort_unstable();
+        found.into_iter().map(|(_, name)| name.to_owned()).collect()
+    }
 }
 
 /// What is known after rendering.

@@ -10,6 +10,7 @@
 pub mod admission;
 pub mod catalogue;
 pub mod configuration;
+pub mod converge;
 pub mod declaration;
 pub mod effect;
 pub mod election;

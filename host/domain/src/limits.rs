@@ -124,12 +124,24 @@ pub const JQ_WARM_INSTANCES: usize = 32;
 /// Memory of an instance beyond which it is not kept: memory only grows, and one large object must not be paid for ever.
 pub const JQ_WARM_BYTES: u64 = 8 * 1024 * 1024;
 
-/// First delay after a failure, in every queue.
+/// First delay after a failure, in every queue of an application.
 pub const RETRY_FIRST: Duration = Duration::from_secs(15);
 /// Longest delay in the lifecycle queue of an application.
 pub const RETRY_CAP_LIFECYCLE: Duration = Duration::from_secs(2 * 60 * 60);
 /// Longest delay in hook queues.
 pub const RETRY_CAP_HOOK: Duration = Duration::from_secs(60);
+/// First delay after a failure in the queues of modules, as in addon-operator.
+pub const RETRY_FIRST_MODULE: Duration = Duration::from_secs(5);
+/// Longest delay in the queues of modules, as in addon-operator.
+pub const RETRY_CAP_MODULE: Duration = Duration::from_secs(32);
+/// Queues in which modules run beside `main`, as in addon-operator.
+pub const PARALLEL_QUEUES: usize = 20;
+/// Converges in a row because afterAll hooks changed the global values. Hooks that find nothing new need one.
+pub const CONVERGE_REPEATS: u32 = 5;
+/// Releases of unknown modules that one process removes: more than a platform has modules.
+pub const PURGES: usize = 1000;
+/// How long applications wait for modules at a stretch. One module may wait half an hour for its objects.
+pub const MARKETPLACE_PAUSE: Duration = Duration::from_secs(2 * 60);
 /// Failures in a row after which a hook counts as broken: it is still repeated at the longest delay, it is reported as
 /// such, and it no longer holds up the other hooks of its queue. Ten failures are about eight minutes.
 pub const BREAKER_FAILURES: u32 = 10;

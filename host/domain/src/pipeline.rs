@@ -5,6 +5,8 @@
 //! cancelled; queues do not wait for each other, with two exceptions that are written out below: Enable waits for the
 //! synchronization runs that ask for it, and Switch, Disable and Remove wait until no hook runs any more.
 //!
+//! A module is an [`App`] whose lifecycle queue moves only during a [`Turn`].
+//!
 //! Guarantees, held by property tests: each effect with a ticket has exactly one queue entry that waits for it; an
 //! answer of a cancelled effect changes nothing but what is known of the world; if every effect ends well, a deletion
 //! ends with the finalizer removed.
@@ -17,7 +19,7 @@ use crate::event::{Answer, Desired, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
 use crate::pace::Pace;
-use crate::queue::{Backoff, Queue, Ticket, Time};
+use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::release::tracking::Tracking;
 use crate::status::{Facts, Status};
 
@@ -30,13 +32,16 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod tracked;
+mod turn;
 
 use tracked::Tracked;
+use turn::Turns;
 
 pub(crate) use answers::again_and_again;
 pub use hooks::NOT_SYNCHRONISED;
 pub(crate) use hooks::not_synchronised;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
+pub use turn::{Order, Turn};
 
 #[cfg(test)]
 thread_local! {
@@ -102,6 +107,10 @@ pub struct App {
     quiet_until: Option<Time>,
     /// Step of a suspension that is written down.
     suspension: Option<DeletionStep>,
+    /// It begins nothing, for modules are at work.
+    paused: Tracked<bool>,
+    /// Only of a module.
+    turns: Tracked<Turns>,
 }
 
 /// Takes one event and says what to do about it.
@@ -111,14 +120,19 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     match event {
         Event::Observed(desired) => app.observed(desired, now, &mut out),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
+        Event::Requirements(unmet) if app.id.is_module() => *app.unmet = Some(unmet),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(),
+        Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
         Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => app.facts.health = Some(health),
         Event::Tracking(tracking) => app.tracked(tracking),
+        Event::Paused(paused) => *app.paused = paused,
+        Event::Turn(turn) => app.take_turn(turn, now, &mut out),
+        Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
         Event::Tick => app.tick(now),
     }
     app.pump(now, &mut out);
@@ -148,7 +162,7 @@ impl App {
             release: false,
             removing: false,
             rollback: None,
-            lifecycle: Tracked::new(Queue::new(intervals.lifecycle)),
+            lifecycle: Tracked::new(Queue::new(intervals.lifecycle, OnFailure::Block)),
             hooks: BTreeMap::new(),
             paces: BTreeMap::new(),
             running_in_lifecycle: None,
@@ -165,6 +179,8 @@ impl App {
             shown: None,
             quiet_until: None,
             suspension: None,
+            paused: Tracked::default(),
+            turns: Tracked::default(),
         }
     }
 
@@ -226,7 +242,8 @@ impl App {
     /// When [`Event::Tick`] is wanted, if nothing happens before.
     #[must_use]
     pub fn wake(&self) -> Option<Time> {
-        let lifecycle = self.lifecycle.wake().filter(|_| !self.lifecycle_waits());
+        let moves = !self.lifecycle_waits() && (!self.is_held() || self.may_ask());
+        let lifecycle = self.lifecycle.wake().filter(|at| moves && *at != Time::NEVER);
         let drift = self.next_drift.filter(|_| self.lifecycle.is_empty());
         self.hooks_wake().into_iter().chain(lifecycle).chain(drift).chain(self.quiet_until).min()
     }
@@ -268,6 +285,8 @@ impl App {
             self.desired.take_touched(),
             self.loaded.take_touched(),
             self.unmet.take_touched(),
+            self.paused.take_touched(),
+            self.turns.take_touched(),
         ];
         if !touched.contains(&true) {
             return;
@@ -312,8 +331,11 @@ impl App {
         if old.is_none() {
             self.facts.taken_over(&new.recorded);
             self.suspension = new.recorded.suspension_step;
-            self.quiet_until = new.recorded.version.as_ref().map(|_| now.after(crate::limits::TAKE_OVER_QUIET));
+            // A disabled module has a status that stands, and no version.
+            let shown = new.recorded.version.is_some() || (self.id.is_module() && new.recorded.generation > 0);
+            self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
+        self.turns.asked = false;
         let skips_changed = old.as_ref().is_some_and(|old| old.skip_hooks != new.skip_hooks);
         if skips_changed {
             self.skips_changed(now);
@@ -333,7 +355,8 @@ impl App {
             return;
         }
         let wanted = self.rollback_wanted(old.as_ref().and_then(|old| old.rollback_to), new.rollback_to);
-        if let Some(revision) = wanted {
+        // A module that is not loaded finds the request at its first run.
+        if let Some(revision) = wanted.filter(|_| !self.id.is_module() || self.loaded.is_some()) {
             self.begin_rollback(revision, now, out);
         }
         // What else is new follows the rollback.
@@ -351,6 +374,7 @@ impl App {
             self.reschedule(Cause::ResourceRequestsChanged, now, out);
         } else if skips_changed
             || old.retry != new.retry
+            || (self.id.is_module() && old.skip_delete_hooks != new.skip_delete_hooks)
             || old.take_over != new.take_over
             || old.field_conflicts != new.field_conflicts
         {
@@ -433,6 +457,8 @@ impl App {
             .map(|(name, _)| name.clone());
         if let Some(name) = owner {
             self.hook_answered(&name, &answer, now, out);
+        } else {
+            self.prelude_answered(ticket, answer, now, out);
         }
     }
 
@@ -495,10 +521,7 @@ impl App {
 
     /// The hooks of a stage: by order, then by name.
     fn hooks_at(&self, stage: Stage) -> Vec<String> {
-        let hooks = self.loaded.as_ref().map(|loaded| loaded.hooks.as_slice()).unwrap_or_default();
-        let mut found: Vec<(i32, &str)> =
-            hooks.iter().filter_map(|hook| Some((hook.order_at(stage)?, hook.name.as_str()))).collect();
-        found.sort_unstable();
-        found.into_iter().map(|(_, name)| name.to_owned()).collect()
+        let skipped = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) && self.disables_without_hooks();
+        self.loaded.as_ref().filter(|_| !skipped).map(|loaded| loaded.hooks_at(stage)).unwrap_or_default()
     }
 }

@@ -1,4 +1,6 @@
-//! A FIFO queue whose head is repeated until it succeeds. Time is an argument; nothing here waits.
+//! A FIFO queue whose tasks are repeated until they succeed. Time is an argument; nothing here waits.
+//!
+//! All queues of applications and of modules are of this type. They differ in their [`Backoff`] and [`OnFailure`].
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -19,6 +21,9 @@ pub use moments::Moments;
 pub struct Time(pub u64);
 
 impl Time {
+    /// A moment that never comes.
+    pub const NEVER: Self = Self(u64::MAX);
+
     /// The moment that much later.
     #[must_use]
     pub fn after(self, wait: Duration) -> Self {
@@ -44,6 +49,8 @@ impl Backoff {
     pub const LIFECYCLE: Self = Self { first: limits::RETRY_FIRST, cap: limits::RETRY_CAP_LIFECYCLE };
     /// Of hook queues.
     pub const HOOK: Self = Self { first: limits::RETRY_FIRST, cap: limits::RETRY_CAP_HOOK };
+    /// Of all queues of modules.
+    pub const MODULE: Self = Self { first: limits::RETRY_FIRST_MODULE, cap: limits::RETRY_CAP_MODULE };
 
     /// The wait after so many failures (1 for the first). One who failed may ask for another wait; it is kept between a
     /// second and the cap.
@@ -55,6 +62,38 @@ impl Backoff {
         let doublings = failures.saturating_sub(1).min(30);
         self.first.saturating_mul(1 << doublings).min(self.cap)
     }
+}
+
+/// What a task that failed does to those behind it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnFailure {
+    /// They wait until it succeeds.
+    Block,
+    /// They wait until it succeeds, or has failed so often.
+    BlockUntil(u32),
+    /// It goes to the tail and waits for its back-off there.
+    MoveToTail,
+}
+
+impl OnFailure {
+    fn blocks(self, failures: u32) -> bool {
+        match self {
+            Self::Block => failures > 0,
+            Self::BlockUntil(most) => (1..most).contains(&failures),
+            Self::MoveToTail => false,
+        }
+    }
+}
+
+/// Where tasks are added.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// Before the current task.
+    Head,
+    /// Right after the current task.
+    After,
+    /// At the end.
+    Tail,
 }
 
 /// A task in a queue.
@@ -74,19 +113,12 @@ pub struct Entry<T> {
     pub failure: Option<Failure>,
 }
 
-impl<T> Entry<T> {
-    /// Whether it failed, and not yet so often that the others go on without it.
-    #[must_use]
-    pub fn holds_its_queue(&self) -> bool {
-        (1..limits::BREAKER_FAILURES).contains(&self.failures)
-    }
-}
-
 /// The queue. One effect at a time, for the head.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Queue<T> {
     entries: VecDeque<Entry<T>>,
     backoff: Backoff,
+    on_failure: OnFailure,
 }
 
 /// A queue takes no more.
@@ -97,8 +129,8 @@ pub struct Full;
 impl<T> Queue<T> {
     /// An empty queue.
     #[must_use]
-    pub fn new(backoff: Backoff) -> Self {
-        Self { entries: VecDeque::new(), backoff }
+    pub fn new(backoff: Backoff, on_failure: OnFailure) -> Self {
+        Self { entries: VecDeque::new(), backoff, on_failure }
     }
 
     /// Adds a task at the end.
@@ -106,10 +138,26 @@ impl<T> Queue<T> {
     /// # Errors
     /// [`Full`] if the queue holds [`limits::QUEUE_TASKS`].
     pub fn push(&mut self, task: T, not_before: Time) -> Result<(), Full> {
-        if self.entries.len() >= limits::QUEUE_TASKS {
+        self.insert(Position::Tail, vec![task], not_before)
+    }
+
+    /// Adds tasks, in their order.
+    ///
+    /// # Errors
+    /// [`Full`] if the queue would hold more than [`limits::QUEUE_TASKS`]; none is added then.
+    pub fn insert(&mut self, position: Position, tasks: Vec<T>, not_before: Time) -> Result<(), Full> {
+        if self.entries.len() + tasks.len() > limits::QUEUE_TASKS {
             return Err(Full);
         }
-        self.entries.push_back(Entry { task, failures: 0, not_before, running: None, cancelled: false, failure: None });
+        let first = match position {
+            Position::Head => 0,
+            Position::After => self.entries.len().min(1),
+            Position::Tail => self.entries.len(),
+        };
+        for (place, task) in (first..).zip(tasks) {
+            let entry = Entry { task, failures: 0, not_before, running: None, cancelled: false, failure: None };
+            self.entries.insert(place, entry);
+        }
         Ok(())
     }
 
@@ -143,6 +191,9 @@ impl<T> Queue<T> {
             head.failures = head.failures.saturating_add(1);
             head.not_before = now.after(backoff.wait(head.failures, failure.retry_after_ms));
             head.failure = Some(failure);
+            if self.on_failure == OnFailure::MoveToTail {
+                self.entries.rotate_left(1);
+            }
         }
     }
 
@@ -167,6 +218,13 @@ impl<T> Queue<T> {
         self.entries.retain(|entry| entry.running.is_some() || keep(&entry.task));
     }
 
+    /// Takes tasks out, also the one that is under way.
+    pub fn remove(&mut self, goes: impl Fn(&T) -> bool) -> VecDeque<Entry<T>> {
+        let (gone, kept) = self.entries.drain(..).partition(|entry| goes(&entry.task));
+        self.entries = kept;
+        gone
+    }
+
     /// Lets everything that waits for a moment start now, in order.
     pub fn hurry(&mut self) {
         for entry in &mut self.entries {
@@ -175,8 +233,7 @@ impl<T> Queue<T> {
     }
 
     /// The place of the first task that may start now. One that waits for its moment, or that is not `free` to start, lets
-    /// those behind it pass; one that failed holds them, until it has failed so often that nobody can say when it will
-    /// succeed.
+    /// those behind it pass; one that failed does as [`OnFailure`] says.
     pub fn find(&self, now: Time, free: impl Fn(&T) -> bool) -> Option<usize> {
         self.candidates().position(|entry| entry.not_before <= now && free(&entry.task))
     }
@@ -205,7 +262,7 @@ impl<T> Queue<T> {
         let mut open = self.is_idle();
         self.entries.iter().take_while(move |entry| {
             let reached = open;
-            open &= !entry.holds_its_queue();
+            open &= !self.on_failure.blocks(entry.failures);
             reached
         })
     }

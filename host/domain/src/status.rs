@@ -4,12 +4,11 @@
 //! original are not reproduced: a failing event hook is cleared as soon as that hook succeeds, and settings count as
 //! applied only when objects were applied with them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Failure, Loaded, Recorded};
+use crate::event::Failure;
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::hook::Stage;
 use crate::limits::STATUS_MESSAGE_BYTES;
@@ -21,15 +20,16 @@ use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 
 mod activity;
+mod disabled;
+mod facts;
 #[cfg(test)]
 mod tests;
 
 pub use activity::{Activity, Milestone};
+pub use facts::Facts;
 
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
-const ROLLED_BACK: &str =
-    "the objects are those of an earlier revision, as an operator asked, until the settings or the version change";
 
 /// A fact with three values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -72,192 +72,6 @@ impl Condition {
                 Some((reason, message, hint.as_deref()))
             }
             _ => None,
-        }
-    }
-}
-
-/// A hook whose last run failed.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Failing {
-    pub(crate) failure: Failure,
-    /// How often in a row.
-    pub(crate) times: u32,
-}
-
-impl Default for Failing {
-    fn default() -> Self {
-        Self { failure: Failure::new("Unknown", ""), times: 0 }
-    }
-}
-
-/// What is known of an application, beside its queues.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Facts {
-    pub(crate) generation: i64,
-    /// Generation of the last reconciliation that ended well.
-    reconciled: i64,
-    /// Version that an update leads to.
-    pub(crate) target: Option<String>,
-    /// Version whose objects were applied last.
-    pub(crate) version: Option<String>,
-    pub(crate) filesystem: Condition,
-    pub(crate) loaded: Condition,
-    pub(crate) configured: Condition,
-    pub(crate) hooks: Condition,
-    pub(crate) manifests: Condition,
-    /// None until the objects were observed.
-    pub(crate) health: Option<Arc<ApplicationHealth>>,
-    pub(crate) installed: bool,
-    /// It was installed for this very object, and not only found.
-    pub(crate) served: bool,
-    /// Another version was installed in place of an earlier one.
-    pub(crate) updated: bool,
-    pub(crate) suspended: bool,
-    pub(crate) maintained: bool,
-    pub(crate) failing_hooks: BTreeMap<String, Failing>,
-    /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.
-    pub(crate) degraded: BTreeMap<(String, String), String>,
-    pub(crate) deletion: Option<DeletionStep>,
-    pub(crate) removed_without_package: Option<Failure>,
-    pub(crate) dropped: Option<String>,
-    /// Why the rollback that an operator asked for is not done.
-    pub(crate) refused_rollback: Option<Failure>,
-    /// A rollback holds; the version whose objects it brought back.
-    pub(crate) held: Option<String>,
-    /// How far the last apply, rollback or removal came.
-    pub(crate) tracking: Option<Arc<Tracking>>,
-}
-
-impl Default for Facts {
-    fn default() -> Self {
-        Self {
-            generation: 0,
-            reconciled: 0,
-            target: None,
-            version: None,
-            filesystem: Condition::Unknown,
-            loaded: Condition::Unknown,
-            configured: Condition::Unknown,
-            hooks: Condition::Unknown,
-            manifests: Condition::Unknown,
-            health: None,
-            installed: false,
-            served: false,
-            updated: false,
-            suspended: false,
-            maintained: false,
-            failing_hooks: BTreeMap::new(),
-            degraded: BTreeMap::new(),
-            deletion: None,
-            removed_without_package: None,
-            dropped: None,
-            refused_rollback: None,
-            held: None,
-            tracking: None,
-        }
-    }
-}
-
-impl Facts {
-    /// The objects of one version are in the cluster, and another version is wanted.
-    fn updating(&self) -> bool {
-        self.held.is_none() && self.version.is_some() && self.target.is_some() && self.target != self.version
-    }
-
-    /// What an earlier process has installed is installed, also while its package cannot be fetched.
-    pub(crate) fn taken_over(&mut self, recorded: &Recorded) {
-        self.version.clone_from(&recorded.version);
-        self.installed = recorded.version.is_some();
-        self.suspended = self.installed && !recorded.installed;
-        self.updated = recorded.updated;
-        self.served = recorded.version.is_some();
-    }
-
-    /// Objects are being applied, or a hook is in trouble.
-    pub(crate) fn has_news(&self) -> bool {
-        matches!(self.manifests, Condition::False { .. }) || !self.failing_hooks.is_empty() || !self.degraded.is_empty()
-    }
-
-    /// The objects are as rendered, and the first word on their health is still to come.
-    pub(crate) fn awaits_health(&self) -> bool {
-        self.health.is_none() && !self.maintained && self.held.is_none()
-    }
-
-    pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
-        self.health.as_ref()?.unhealthy()
-    }
-
-    pub(crate) fn adopted(&mut self, loaded: &Loaded) {
-        // What an earlier process has installed is installed.
-        if self.version.is_none() && loaded.installed.is_some() {
-            self.version.clone_from(&loaded.installed);
-            self.installed = true;
-        }
-        self.configured = Condition::Unknown;
-        self.hooks = Condition::Unknown;
-        self.manifests = Condition::Unknown;
-    }
-
-    /// What was wrong with settings that are not wanted any more is forgotten.
-    pub(crate) fn settings_are_valid(&mut self) {
-        if matches!(&self.configured, Condition::False { reason, .. } if reason == "SettingsInvalid") {
-            self.configured = Condition::no("SettingsChanged", "the settings are not applied yet");
-        }
-    }
-
-    pub(crate) fn enabled(&mut self) {
-        if matches!(&self.hooks, Condition::False { reason, .. } if reason == "HookInitializationFailed") {
-            self.hooks = Condition::Unknown;
-        }
-    }
-
-    pub(crate) fn applying(&mut self) {
-        self.manifests = Condition::no("ApplyingManifests", "the objects of the package are being applied");
-    }
-
-    pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
-        let version = self.held.clone().unwrap_or(version);
-        self.updated |= self.version.as_ref().is_some_and(|old| *old != version);
-        self.version = Some(version);
-        self.hooks = Condition::True;
-        self.manifests = Condition::True;
-        // In maintenance the objects do not follow the settings.
-        if self.held.is_some() {
-            self.configured = Condition::no("RolledBack", ROLLED_BACK);
-        } else if !maintenance {
-            self.configured = Condition::True;
-        }
-        self.maintained = maintenance;
-        self.reconciled = self.generation;
-        self.served = true;
-        self.suspended = false;
-        self.installed = true;
-    }
-
-    pub(crate) fn suspended(&mut self) {
-        self.suspended = true;
-        self.manifests = Condition::Unknown;
-        self.hooks = Condition::Unknown;
-        self.health = None;
-        self.held = None;
-    }
-
-    pub(crate) fn failed(&mut self, task: &Task, failure: &Failure) {
-        match task {
-            Task::Deploy { .. } => self.filesystem = Condition::failed("DownloadFailed", failure),
-            Task::Load { .. } | Task::Switch(_) => {
-                self.loaded = Condition::failed("LoadFromFilesystemFailed", failure);
-            }
-            Task::Configure => self.configured = Condition::failed("SettingsInvalid", failure),
-            Task::Enable(_) => self.hooks = Condition::failed("HookInitializationFailed", failure),
-            Task::Run { at: RunAt::Before(_) | RunAt::After(_), .. }
-            | Task::Disable(DisableAt::Before(_) | DisableAt::After(_)) => {
-                self.hooks = Condition::failed("HookFailed", failure);
-            }
-            Task::Run { .. } | Task::Rollback(_) => {
-                self.manifests = Condition::failed("ManifestsApplyFailed", failure);
-            }
-            Task::Requirements | Task::Disable(_) | Task::CheckDrift | Task::Remove { .. } => {}
         }
     }
 }
@@ -377,6 +191,9 @@ impl Blocker {
 }
 
 pub(crate) fn of(app: &App) -> Status {
+    if app.id().is_module() && !app.unmet().is_empty() {
+        return disabled::of(app);
+    }
     let facts = app.facts();
     let deleting = app.is_removing();
     let unmet = (!app.unmet().is_empty()).then(|| Blocker {
@@ -397,7 +214,7 @@ pub(crate) fn of(app: &App) -> Status {
         hint: Some("the hook does not run before its snapshot can be trusted again".to_owned()),
     });
     let mut blockers: Vec<Blocker> = unmet.into_iter().collect();
-    let known = [&facts.filesystem, &facts.loaded, &facts.configured, &facts.hooks, &facts.manifests];
+    let known = [&facts.filesystem, &facts.loaded, &facts.converge, &facts.configured, &facts.hooks, &facts.manifests];
     blockers.extend(known.into_iter().filter_map(Condition::failure).map(Blocker::new));
     blockers.extend(degraded);
     blockers.extend(event_hook);
@@ -668,6 +485,10 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
+    if app.is_held() && app.lifecycle().head().is_none_or(|head| head.running.is_none() && head.failure.is_none()) {
+        let what = if app.id().is_module() { "for its turn" } else { "while modules are installed or configured" };
+        return format!("waiting {what}");
+    }
     let Some(head) = app.lifecycle().head() else { return "waiting for work".to_owned() };
     let hook = |stage: Stage| format!("running {} hooks", stage.as_str());
     match &head.task {
@@ -679,6 +500,9 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Enable(EnableAt::Bindings) => "waiting for the snapshots of the hooks".to_owned(),
         Task::Enable(EnableAt::Synchronization) => "waiting for the synchronization of the hooks".to_owned(),
         Task::Enable(EnableAt::Startup(_)) => hook(Stage::OnStartup),
+        Task::Enable(EnableAt::Schedules) => "starting the schedules".to_owned(),
+        Task::Enable(EnableAt::Webhooks) => "registering the webhooks".to_owned(),
+        Task::GlobalHook(stage, _) => hook(*stage),
         Task::Run { at: RunAt::Before(_), .. } => hook(Stage::BeforeHelm),
         Task::Run { at: RunAt::Render, .. } => "rendering the templates".to_owned(),
         Task::Run { at: RunAt::Apply, .. } => "applying the objects".to_owned(),

@@ -37,3 +37,14 @@ grants:
     assert_eq!(places, [(1, "kind"), (4, "platform.modules.db"), (6, "grants[0]"), (7, "grants[1].serviceAccount")]);
     assert!(Configuration::parse("c.yaml", "").is_err());
 }
+
+#[test]
+fn rules_for_packages_and_for_modules_do_not_mix() {
+    let parse = |rules: &str| Configuration::parse("c.yaml", &format!("{{kind: {KIND}, grants: [{rules}]}}"));
+    let configuration = parse("{packages: [a], asRequested: true}, {modules: [b], asRequested: true}").unwrap();
+    assert_eq!(["a", "b"].map(|name| configuration.trust("local", name, "x").as_requested), [true, false]);
+    assert_eq!(["a", "b"].map(|name| configuration.trust_in_module(name).as_requested), [false, true]);
+    for rule in ["{asRequested: true}", "{modules: [a], packages: [a]}", "{modules: [a], namespaces: [x]}"] {
+        assert!(parse(rule).is_err(), "{rule}");
+    }
+}

@@ -42,7 +42,10 @@ impl App {
 
     /// Looks at the head of the lifecycle queue; true if it moved on and the next look may do more.
     fn pump_lifecycle(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
-        if self.lifecycle_waits() {
+        if self.id.is_module() && self.pump_turn(now, out) {
+            return true;
+        }
+        if self.lifecycle_waits() || self.is_held() {
             return false;
         }
         let Some(head) = self.lifecycle.due(now) else { return false };
@@ -80,7 +83,7 @@ impl App {
             }
             Act::Fail(failure) => {
                 self.task_failed(&task, failure, now);
-                false
+                true
             }
             Act::Finish => {
                 self.finish_task(&task, now);
@@ -104,6 +107,7 @@ impl App {
             Task::Run { at, applies, changed } => self.run_act(*at, *applies, *changed, attempt),
             Task::Disable(at) => self.disable_act(*at, attempt),
             Task::Rollback(at) => self.rollback_act(*at),
+            Task::GlobalHook(stage, index) => self.stage_act(*stage, *index, attempt).unwrap_or(Act::Finish),
             Task::CheckDrift => Act::effect(Effect::CheckDrift { ticket: self.ticket() }),
             Task::Remove { step, at } => self.remove_act(*step, *at, attempt),
         }
@@ -133,7 +137,20 @@ impl App {
             EnableAt::Synchronization if self.started => Act::Finish,
             EnableAt::Synchronization => Act::Become(Task::Enable(EnableAt::Startup(0))),
             EnableAt::Startup(index) => self.stage_act(Stage::OnStartup, index, attempt).unwrap_or(Act::Finish),
+            EnableAt::Schedules => {
+                self.turns.schedules = true;
+                Act::Finish
+            }
+            EnableAt::Webhooks => self.set_webhooks(true).unwrap_or(Act::Finish),
         }
+    }
+
+    /// Nothing if they are known to be so.
+    fn set_webhooks(&mut self, registered: bool) -> Option<Act> {
+        (self.id.is_module() && self.turns.webhooks != Some(registered)).then(|| {
+            self.turns.webhooks = None;
+            Act::effect(Effect::SetWebhooks { ticket: self.ticket(), registered })
+        })
     }
 
     fn run_act(&mut self, at: RunAt, applies: u32, changed: bool, attempt: u32) -> Act {
@@ -196,6 +213,9 @@ impl App {
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
         // From the first step on it is not ready, also if its requirements come back.
         self.facts.suspended = true;
+        if let Some(act) = self.set_webhooks(false) {
+            return act;
+        }
         let step = match at {
             DisableAt::Bindings => self.suspension,
             DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
@@ -216,7 +236,7 @@ impl App {
             DisableAt::Before(index) => self
                 .stage_act(Stage::BeforeDeleteHelm, index, attempt)
                 .unwrap_or(Act::Become(Task::Disable(DisableAt::Uninstall))),
-            DisableAt::Uninstall => self.uninstall(false),
+            DisableAt::Uninstall => self.uninstall(self.disables_without_hooks()),
             DisableAt::After(index) => self
                 .stage_act(Stage::AfterDeleteHelm, index, attempt)
                 .unwrap_or(Act::Become(Task::Disable(DisableAt::Stop))),

@@ -37,7 +37,7 @@ impl App {
         }
         match (task, answer) {
             // The step itself is still to be done.
-            (_, Answer::Persisted(_)) => {}
+            (_, Answer::Persisted(_) | Answer::Registered(_)) => {}
             (Task::Deploy { .. }, _) => {
                 self.lifecycle.pop();
             }
@@ -80,7 +80,7 @@ impl App {
                 self.enqueue_synchronization(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
             }
-            (Task::Enable(EnableAt::Startup(index)), _) => self.become_task(Task::Enable(EnableAt::Startup(index + 1))),
+            (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => self.become_task(task.past_hook()),
             (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
             (Task::Rollback(RollbackAt::Pin), Answer::Revision(revision)) => {
                 self.rollback = Some(revision);
@@ -107,7 +107,7 @@ impl App {
             (
                 Task::Load { .. }
                 | Task::Requirements
-                | Task::Enable(EnableAt::Synchronization)
+                | Task::Enable(EnableAt::Synchronization | EnableAt::Schedules | EnableAt::Webhooks)
                 | Task::Rollback(RollbackAt::Pin),
                 answer,
             ) => {
@@ -222,6 +222,10 @@ impl App {
     fn learn(&mut self, task: &Task, answer: &Answer) {
         if let Answer::Persisted(step) = answer {
             self.suspension = *step;
+            return;
+        }
+        if let Answer::Registered(registered) = answer {
+            self.turns.webhooks = Some(*registered);
             return;
         }
         let ended_well = !matches!(answer, Answer::Failed(_) | Answer::Refused(_) | Answer::Cancelled);
@@ -348,7 +352,15 @@ impl App {
                 self.facts.ran(version, maintenance);
                 self.plan_drift_check(now);
             }
-            Task::Disable(_) => self.facts.suspended(),
+            Task::Disable(_) => {
+                self.facts.suspended();
+                // A module starts anew each time that it is enabled.
+                if self.id.is_module() {
+                    (self.started, self.turns.schedules) = (false, false);
+                    self.started_hooks.clear();
+                }
+            }
+            Task::GlobalHook(..) => self.facts.hooks = Condition::True,
             _ => {}
         }
     }

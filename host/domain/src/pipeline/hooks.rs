@@ -6,10 +6,10 @@ use super::App;
 use super::answers::failure_of;
 use super::task::{HookTask, Task};
 use crate::effect::{Cause, Effect};
-use crate::event::Answer;
+use crate::event::{Answer, Failure};
 use crate::hook::{Change, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
-use crate::queue::{Entry, Queue, Time};
+use crate::queue::{Entry, OnFailure, Queue, Time};
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = "BindingNotSynchronised";
@@ -77,6 +77,17 @@ impl App {
         })
     }
 
+    /// What keeps a synchronization run that is waited for from taking place now.
+    pub(super) fn stuck_synchronization(&self) -> Option<Failure> {
+        let entries = self.hooks.values().flat_map(Queue::iter);
+        entries.filter(|entry| entry.task.awaited && entry.running.is_none()).find_map(|entry| {
+            entry.failure.clone().or_else(|| {
+                let (binding, why) = self.degraded(&entry.task.hook)?;
+                Some(Failure::new(NOT_SYNCHRONISED, not_synchronised(&entry.task.hook, binding, why)))
+            })
+        })
+    }
+
     /// A synchronization run failed: its repetition sees what has changed meanwhile.
     fn forget_changes(&mut self, hook: &str, bindings: &[String]) {
         for queue in self.hooks.values_mut() {
@@ -91,7 +102,8 @@ impl App {
 
     /// One dirty flag for each hook and kind of trigger: what waits already takes the new changes along.
     fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
-        let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks));
+        let on_failure = if self.id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) };
+        let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks, on_failure));
         for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == task.hook) {
             match (&mut entry.task.trigger, &task.trigger) {
                 (Trigger::Events(waiting), Trigger::Events(new)) => {
@@ -110,7 +122,7 @@ impl App {
     pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Vec<Effect>) {
         let idle = self.hooks.iter().filter(|(_, queue)| queue.is_idle());
         let names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
-        if names.is_empty() {
+        if names.is_empty() || *self.paused {
             return;
         }
         let mut busy = self.busy();
@@ -184,7 +196,7 @@ impl App {
     /// When a hook queue has something to start, if nothing else happens.
     pub(super) fn hooks_wake(&self) -> Option<Time> {
         let mut idle = self.hooks.values().filter(|queue| queue.is_idle()).peekable();
-        idle.peek()?;
+        idle.peek().filter(|_| !*self.paused)?;
         let busy = self.busy();
         idle.filter_map(|queue| queue.picks_at(|task| self.is_free(task, &busy))).min()
     }
@@ -337,7 +349,7 @@ impl App {
         }
         // A run of the lifecycle that has not begun reads these values anyway.
         let read_later = awaited || self.lifecycle.iter().skip(1).any(|entry| matches!(entry.task, Task::Run { .. }));
-        if values_changed && !read_later {
+        if values_changed && (!read_later || self.id.is_global()) {
             self.reschedule(Cause::HookValuesChanged, now, out);
         }
     }

@@ -39,8 +39,8 @@ pub struct TaskView {
 }
 
 impl TaskView {
-    fn of<T>(entry: &Entry<T>, name: &'static str, now: Time) -> Self {
-        let waits = entry.running.is_none() && entry.not_before > now;
+    pub(crate) fn of<T>(entry: &Entry<T>, name: &'static str, now: Time) -> Self {
+        let waits = entry.running.is_none() && entry.not_before > now && entry.not_before != Time::NEVER;
         let state = match entry {
             Entry { cancelled: true, .. } => "Cancelling",
             Entry { running: Some(_), .. } => "Running",
@@ -71,6 +71,7 @@ fn name_of(task: &Task) -> &'static str {
         Task::Run { .. } => "Run",
         Task::Disable(_) => "Disable",
         Task::Rollback(_) => "Rollback",
+        Task::GlobalHook(..) => "GlobalHookRun",
         Task::CheckDrift => "CheckDrift",
         Task::Remove { .. } => "Remove",
     }
@@ -85,11 +86,16 @@ impl App {
         if let Some(head) = tasks.first_mut() {
             (head.hook, head.detail) = (self.next_lifecycle_hook(), status::progress(self));
         }
+        let kind = match &self.id {
+            id if id.is_global() => "GlobalHookRun",
+            id if id.is_module() => "ModuleHookRun",
+            _ => "HookRun",
+        };
         let hooks = self.hooks.iter().map(|(name, entries)| {
             let tasks = entries.iter().map(|entry| TaskView {
                 hook: Some(entry.task.hook.clone()),
                 detail: entry.task.trigger.as_str().to_owned(),
-                ..TaskView::of(entry, "HookRun", now)
+                ..TaskView::of(entry, kind, now)
             });
             queue(format!("{}/{name}", self.id), tasks.collect())
         });

@@ -14,7 +14,7 @@ impl App {
         self.push_update(now);
     }
 
-    fn push_update(&mut self, now: Time) {
+    pub(super) fn push_update(&mut self, now: Time) {
         let Some(desired) = self.desired.as_ref() else { return };
         let version = desired.version.clone();
         self.values_loop = 0;
@@ -23,10 +23,16 @@ impl App {
         self.push(Task::Deploy { version: version.clone() }, now);
         self.push(Task::Load { version }, now);
         self.push(Task::Switch(SwitchAt::Stop), now);
-        self.push(Task::Requirements, now);
+        // Those of modules are the business of their scheduler.
+        if !self.id.is_module() {
+            self.push(Task::Requirements, now);
+        }
     }
 
     pub(super) fn reschedule(&mut self, cause: Cause, now: Time, out: &mut Vec<Effect>) {
+        if self.id.is_module() && self.defers(cause, out) {
+            return;
+        }
         // An update ends in a reconciliation of its own, which reads the newest settings.
         if self.loaded.is_none() || self.updating() || self.removing || !self.unmet().is_empty() {
             if cause.is_wish() {
@@ -56,7 +62,15 @@ impl App {
 
     pub(super) fn begin_reconciliation(&mut self, start: Time) {
         self.push(Task::Configure, start);
-        self.push(Task::Enable(EnableAt::Bindings), start);
+        let phases: &[EnableAt] = match &self.id {
+            // Each of its onStartup hooks is a task of the scheduler.
+            id if id.is_global() => &[EnableAt::Webhooks],
+            id if id.is_module() => &[EnableAt::Startup(0), EnableAt::Bindings, EnableAt::Schedules, EnableAt::Webhooks],
+            _ => &[EnableAt::Bindings],
+        };
+        for phase in phases {
+            self.push(Task::Enable(*phase), start);
+        }
         self.push(Task::Run { at: RunAt::Before(0), applies: 0, changed: false }, start);
     }
 
@@ -89,8 +103,7 @@ impl App {
             let why = "the application is in maintenance: its objects are left as they are";
             return Some(Failure::new("InMaintenance", why).hint(again));
         }
-        let suspending = self.lifecycle.iter().any(|entry| matches!(entry.task, Task::Disable(_)));
-        if suspending || !self.unmet().is_empty() {
+        if self.is_suspending() || !self.unmet().is_empty() {
             return Some(Failure::new("Suspended", "the requirements of the package are not met").hint(again));
         }
         if self.loaded.is_some() && !self.release {
@@ -112,10 +125,13 @@ impl App {
             self.lifecycle.retain_waiting(|task| !matches!(task, Task::Rollback(_)));
         }
         self.stop_lifecycle(Cause::RequirementsLost, |task| matches!(task, Task::Disable(_)), out);
-        let under_way = self.lifecycle.iter().any(|entry| matches!(entry.task, Task::Disable(_)));
-        if !under_way && (self.release || self.bindings) {
+        if !self.is_suspending() && (self.release || self.bindings || (self.id.is_module() && self.is_present())) {
             self.push(Task::Disable(DisableAt::Bindings), now);
         }
+    }
+
+    pub(super) fn is_suspending(&self) -> bool {
+        self.lifecycle.iter().any(|entry| matches!(entry.task, Task::Disable(_)))
     }
 
     pub(super) fn begin_removal(&mut self, now: Time, out: &mut Vec<Effect>) {

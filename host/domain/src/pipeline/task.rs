@@ -85,6 +85,8 @@ pub enum Task {
     Disable(DisableAt),
     /// An operator wants an earlier revision back.
     Rollback(RollbackAt),
+    /// One global hook of a stage, by index.
+    GlobalHook(Stage, usize),
     /// Look for missing objects.
     CheckDrift,
     /// Deletion.
@@ -100,6 +102,7 @@ impl Task {
     /// The stage whose hooks it runs now, and which of them is next.
     pub(super) fn stage(&self) -> Option<(Stage, usize)> {
         match *self {
+            Self::GlobalHook(stage, index) => Some((stage, index)),
             Self::Enable(EnableAt::Startup(index)) => Some((Stage::OnStartup, index)),
             Self::Run { at: RunAt::Before(index), .. } => Some((Stage::BeforeHelm, index)),
             Self::Run { at: RunAt::After(index), .. } => Some((Stage::AfterHelm, index)),
@@ -123,6 +126,7 @@ impl Task {
             | Self::Run { at: RunAt::Before(index) | RunAt::After(index), .. }
             | Self::Disable(DisableAt::Before(index) | DisableAt::After(index))
             | Self::Remove { at: RemoveAt::Act(index), .. } => *index = index.saturating_add(1),
+            Self::GlobalHook(_, index) => *index = usize::MAX,
             _ => {}
         }
         task
@@ -149,6 +153,10 @@ pub enum EnableAt {
     Synchronization,
     /// onStartup hooks, by index.
     Startup(usize),
+    /// The schedules of a module begin to run its hooks.
+    Schedules,
+    /// The webhooks of a module are registered.
+    Webhooks,
 }
 
 /// How far [`Task::Run`] has come.

@@ -3,7 +3,7 @@
 use super::*;
 
 fn queue() -> Queue<&'static str> {
-    let mut queue = Queue::new(Backoff::HOOK);
+    let mut queue = Queue::new(Backoff::HOOK, OnFailure::Block);
     for task in ["a", "b", "c"] {
         queue.push(task, Time(0)).unwrap();
     }
@@ -49,7 +49,7 @@ fn what_is_under_way_is_cancelled_once_and_answered() {
 
 #[test]
 fn a_queue_is_bounded() {
-    let mut queue = Queue::new(Backoff::LIFECYCLE);
+    let mut queue = Queue::new(Backoff::LIFECYCLE, OnFailure::Block);
     for task in 0..limits::QUEUE_TASKS {
         queue.push(task, Time(0)).unwrap();
     }
@@ -66,7 +66,7 @@ fn time_does_not_wrap() {
 
 #[test]
 fn a_retry_hurries_all_that_waits_in_order() {
-    let mut queue = Queue::new(Backoff::LIFECYCLE);
+    let mut queue = Queue::new(Backoff::LIFECYCLE, OnFailure::Block);
     for task in ["a", "b"] {
         queue.push(task, Time(1_000)).unwrap();
     }

@@ -105,7 +105,7 @@ impl Status {
             Activity::Stalled(reason) => (true, reason.as_str(), self.summary.message.clone()),
             Activity::Reconciling(reason) => match reason.as_str() {
                 "Deleting" => (false, "Deleting", "the application is being deleted".to_owned()),
-                "RequirementsUnmet" => (false, "RequirementsUnmet", self.summary.message.clone()),
+                reason @ ("RequirementsUnmet" | "Disabling") => (false, reason, self.summary.message.clone()),
                 _ => return None,
             },
             Activity::Current if in_maintenance => (false, "InMaintenance", "objects are left alone".to_owned()),

@@ -1,0 +1,348 @@
+//! The scheduler of modules: the queues `main` and `parallel_queue_N`, and the converge.
+//!
+//! It does no work of its own. Each module is a [`crate::pipeline::App`], and a task is one or more
+//! [turns](crate::pipeline::Turn) of a module. Like the pipeline it has no clock, and every input gives the effects to perform.
+//!
+//! Guarantees, held by the model test: within a converge no module runs before those that it depends on, nor before a
+//! critical module of lower weight; dependants are deleted first; a module has one turn at a time; a module that fails holds
+//! up only those that come after it by these rules; nothing is tried again without a back-off or news.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use semver::Version;
+use serde_json::Value;
+
+use crate::effect::{Cause, Signal};
+use crate::event::{Desired, Event, Failure, Loaded};
+use crate::limits;
+use crate::queue::{Backoff, OnFailure, Position, Queue, Ticket, Time};
+use crate::requirement::Platform;
+
+mod decision;
+mod graph;
+mod inspect;
+mod phases;
+mod task;
+mod work;
+
+use decision::{Decision, Verdict};
+use graph::Tier;
+pub use graph::{Cycle, Graph, ModuleId};
+pub use inspect::ModuleView;
+pub use task::{Phase, QueueId, Reason, Task};
+
+/// One thing that happened.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Input {
+    /// What is wanted of these modules changed. It is the first input, with all of them and the global hooks.
+    Configured(Vec<(ModuleId, Wish)>),
+    /// A module tells something.
+    Signal(ModuleId, Signal),
+    /// The global values as they are now. They come before each signal of the global hooks.
+    GlobalValues(Arc<Value>),
+    /// The platform without what modules add to it.
+    Platform(Platform),
+    /// The names of all releases of modules.
+    Discovered(Ticket, Result<Vec<String>, Failure>),
+    /// How a purge ended.
+    Purged(Ticket, Result<(), Failure>),
+    /// Time has passed.
+    Tick,
+}
+
+/// What is wanted of a module.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Wish {
+    /// `spec.enabled` of its ModuleConfig.
+    pub enabled: Option<bool>,
+    /// Its settings, and the requests on its Module.
+    pub desired: Desired,
+}
+
+/// One thing to do.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Output {
+    /// Pass an event to a module.
+    Tell(ModuleId, Box<Event>),
+    /// Answer with [`Input::Discovered`].
+    Discover(Ticket),
+    /// Remove the release of this name; answer with [`Input::Purged`].
+    Purge(Ticket, String),
+    /// Modules see this platform from now on.
+    Decided(Arc<Platform>),
+    /// Applications see this from now on.
+    Provide(Provided),
+    /// Applications begin nothing, or go on. They are paused at first.
+    Pause(bool),
+    /// An attempt at a task has ended, for the log.
+    Ended(QueueId, Task, Option<Failure>),
+}
+
+/// What modules add to the platform of applications.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Provided {
+    /// The modules that are enabled and were installed.
+    pub modules: BTreeMap<String, Version>,
+    /// The global values.
+    pub values: Arc<Value>,
+}
+
+impl Provided {
+    /// A platform with this on top.
+    #[must_use]
+    pub fn onto(&self, base: &Platform) -> Platform {
+        let mut platform = base.clone();
+        platform.modules.extend(self.modules.clone());
+        for (key, value) in self.values.as_object().into_iter().flatten() {
+            crate::values::merge(platform.values.entry(key).or_insert(Value::Null), value);
+        }
+        platform
+    }
+}
+
+/// How the queues are set up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Policy {
+    /// Before a task is tried again.
+    pub backoff: Backoff,
+    /// How many parallel queues there are; at least one is made.
+    pub parallel_queues: usize,
+}
+
+impl Default for Policy {
+    fn default() -> Self {
+        Self { backoff: Backoff::MODULE, parallel_queues: limits::PARALLEL_QUEUES }
+    }
+}
+
+/// The queues of the modules of one platform.
+#[derive(Debug, Clone)]
+pub struct Scheduler {
+    graph: Arc<Graph>,
+    backoff: Backoff,
+    /// By [`ModuleId`].
+    modules: Vec<Standing>,
+    /// By [`QueueId`].
+    queues: Vec<Queue<Task>>,
+    /// The parallel queue that got a task last.
+    last_parallel: usize,
+    next_ticket: u64,
+    /// What ApplyKubeConfigValues has to pass on.
+    wishes: Vec<(ModuleId, Wish)>,
+    global_hooks: Option<Loaded>,
+    base: Platform,
+    values: Arc<Value>,
+    /// The global values that the last converge works with; nothing while it has not read them.
+    basis: Option<Arc<Value>>,
+    decision: Decision,
+    /// What the last complete decision led to.
+    platform: Option<Arc<Platform>>,
+    /// Converges in a row for [`Reason::AfterAllValuesChanged`].
+    repeats: u32,
+    /// Converges that hooks asked for without a quiet time between, and when the last was asked for.
+    restless: (u32, Time),
+    /// Unknown releases were looked for.
+    discovered: bool,
+    busy_since: Option<Time>,
+    paused: bool,
+    now: Time,
+    out: Vec<Output>,
+}
+
+/// Where a module stands.
+#[derive(Debug, Clone)]
+struct Standing {
+    switch: Option<bool>,
+    verdict: Verdict,
+    /// Its own, or that of the latest enabled module that it depends on.
+    tier: Tier,
+    /// Something of it may be in the cluster.
+    present: bool,
+    /// A run has succeeded, in this process or an earlier one.
+    installed: bool,
+    /// Its definitions are applied, or it has none.
+    ensured: bool,
+    /// The converge that is under way still has to run it.
+    due: bool,
+    /// It has a ModuleRun in a queue.
+    queued: bool,
+}
+
+impl Standing {
+    fn is_enabled(&self) -> bool {
+        !matches!(self.verdict, Verdict::Disabled(_))
+    }
+}
+
+impl Scheduler {
+    /// A scheduler with the tasks of the start in `main`. `present` are the modules of which an earlier process left something.
+    #[must_use]
+    pub fn new(graph: Arc<Graph>, policy: Policy, base: Platform, present: &BTreeSet<ModuleId>) -> Self {
+        let modules = graph.iter().map(|(id, module)| Standing {
+            switch: None,
+            verdict: Verdict::Disabled(Vec::new()),
+            tier: Tier::of(module),
+            present: present.contains(&id),
+            installed: present.contains(&id),
+            ensured: !module.has_crds,
+            due: false,
+            queued: false,
+        });
+        let mut queues = vec![Queue::new(policy.backoff, OnFailure::Block)];
+        queues.resize(1 + policy.parallel_queues.max(1), Queue::new(policy.backoff, OnFailure::MoveToTail));
+        let mut scheduler = Self {
+            modules: modules.collect(),
+            graph,
+            backoff: policy.backoff,
+            queues,
+            last_parallel: 0,
+            next_ticket: 0,
+            wishes: Vec::new(),
+            global_hooks: None,
+            base,
+            values: Arc::default(),
+            basis: None,
+            decision: Decision::default(),
+            platform: None,
+            repeats: 0,
+            restless: Default::default(),
+            discovered: false,
+            busy_since: None,
+            paused: true,
+            now: Time::default(),
+            out: Vec::new(),
+        };
+        let startup = vec![
+            Task::ModuleEnsureHooks,
+            Task::GlobalHookEnableScheduleBindings,
+            Task::GlobalHookEnableKubernetesBindings,
+            Task::GlobalHookWaitKubernetesSynchronization,
+            Task::ConvergeModules(Reason::OperatorStartup, Phase::StandBy),
+        ];
+        scheduler.add(QueueId::MAIN, Position::Tail, startup);
+        scheduler
+    }
+
+    /// Takes one input and says what to do about it, in order.
+    #[must_use]
+    pub fn step(&mut self, input: Input, now: Time) -> Vec<Output> {
+        self.now = now;
+        match input {
+            Input::Configured(wishes) => {
+                self.wishes = wishes;
+                self.add(QueueId::MAIN, Position::Head, vec![Task::ApplyKubeConfigValues]);
+            }
+            Input::Signal(module, Signal::TurnWanted(cause)) => self.turn_wanted(module, cause),
+            Input::Signal(_, Signal::TurnEnded(ticket, answer)) => self.turn_ended(ticket, answer),
+            Input::GlobalValues(values) => self.values_changed(values),
+            Input::Platform(base) => {
+                if std::mem::replace(&mut self.base, base) != self.base {
+                    self.request_converge(Reason::PlatformChanged);
+                }
+            }
+            Input::Discovered(ticket, releases) => self.releases_discovered(ticket, releases),
+            Input::Purged(ticket, outcome) => {
+                if let Some((queue, _)) = self.answered(ticket) {
+                    self.end(queue, outcome);
+                }
+            }
+            Input::Tick => {}
+        }
+        self.pump();
+        self.pause();
+        std::mem::take(&mut self.out)
+    }
+
+    /// When [`Input::Tick`] is wanted, if nothing happens before.
+    #[must_use]
+    pub fn wake(&self) -> Option<Time> {
+        let tasks = self.queues.iter().flat_map(Queue::iter).map(|entry| entry.not_before);
+        let resumption = self.busy_since.map(|since| since.after(limits::MARKETPLACE_PAUSE));
+        tasks.chain(resumption).filter(|at| *at > self.now).min()
+    }
+
+    /// Whether all its queues are empty.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.queues.iter().all(Queue::is_empty)
+    }
+
+    /// Whether a task is on its way that has not failed. Otherwise it is idle, or stalled.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        let working = self.main().head().filter(|head| head.running.is_some() && !matches!(head.task, Task::ParallelModuleRun(_)));
+        working.into_iter().chain(self.queues[1..].iter().flat_map(Queue::iter)).any(|entry| entry.failures == 0)
+    }
+
+    /// Applications wait for the first decision, without which they would lose their requirements. After that they wait for
+    /// work, not for what keeps failing, and not for ever.
+    fn pause(&mut self) {
+        self.busy_since = self.is_busy().then(|| self.busy_since.unwrap_or(self.now));
+        let paused = self.platform.is_none() || self.busy_since.is_some_and(|since| self.now < since.after(limits::MARKETPLACE_PAUSE));
+        if std::mem::replace(&mut self.paused, paused) != paused {
+            self.out.push(Output::Pause(paused));
+        }
+    }
+
+    fn apply_wishes(&mut self) {
+        let mut switched = false;
+        for (id, Wish { enabled, desired }) in std::mem::take(&mut self.wishes) {
+            if let Some(module) = self.modules.get_mut(id.0) {
+                switched |= std::mem::replace(&mut module.switch, enabled) != enabled;
+            }
+            // The module knows what that means for it, and asks for a turn.
+            self.tell(id, Event::Observed(desired));
+        }
+        if switched {
+            self.request_converge(Reason::KubeConfigChanged);
+        }
+    }
+
+    fn turn_wanted(&mut self, id: ModuleId, cause: Cause) {
+        let deciding = self.decision.subject();
+        for entry in self.queues.iter_mut().flat_map(Queue::iter_mut) {
+            if work::worker(&entry.task, deciding) == Some(id) {
+                entry.not_before = Time::default();
+            }
+        }
+        let converges = match self.modules.get(id.0) {
+            None => cause.is_wish(),
+            Some(module) if module.due || !module.is_enabled() => false,
+            Some(module) => {
+                // The change may be what the task that holds `main` is waiting for.
+                let held = self.phase() == Some(Phase::WaitDeleteAndRunModules)
+                    || self.main().head().is_some_and(|head| head.failures > 0 && head.task != Task::ModuleRun(id));
+                let overtakes = cause.is_wish() && module.tier != Tier::Functional && held;
+                self.queue_run(id);
+                overtakes
+            }
+        };
+        if converges {
+            self.request_converge(Reason::KubeConfigChanged);
+        }
+    }
+
+    fn provide(&mut self) {
+        let provided = self.graph.iter().zip(&self.modules).filter(|(_, it)| it.installed && it.is_enabled());
+        let modules = provided.map(|((_, module), _)| (module.name.clone(), module.version.clone())).collect();
+        self.out.push(Output::Provide(Provided { modules, values: self.basis.clone().unwrap_or_default() }));
+    }
+
+    fn main(&self) -> &Queue<Task> {
+        &self.queues[QueueId::MAIN.0]
+    }
+
+    fn main_mut(&mut self) -> &mut Queue<Task> {
+        &mut self.queues[QueueId::MAIN.0]
+    }
+
+    fn add(&mut self, queue: QueueId, position: Position, tasks: Vec<Task>) {
+        let added = self.queues[queue.0].insert(position, tasks, Time::default());
+        debug_assert!(added.is_ok(), "the limits of modules, hooks and purges together are below that of a queue");
+    }
+
+    fn tell(&mut self, module: ModuleId, event: Event) {
+        self.out.push(Output::Tell(module, Box::new(event)));
+    }
+}

@@ -1,0 +1,106 @@
+//! Which modules are enabled.
+//!
+//! A module is wanted as the first of these says: its ModuleConfig, the global value `<name>Enabled`, a wanted module that
+//! requires it, the bundle. It is enabled unless the edition lacks it, its requirements are not met, or its enabled
+//! component says no.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::Provided;
+use super::graph::{Graph, ModuleId};
+use crate::module::{Module, values_key};
+use crate::requirement::Platform;
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Verdict {
+    Enabled,
+    /// Its enabled component could not be asked about this platform. Nothing is installed or removed on a guess: its
+    /// run begins with the same question.
+    Unconfirmed(Arc<Platform>),
+    /// Why.
+    Disabled(Vec<String>),
+}
+
+/// A decision that is being made, one module after the other.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Decision {
+    /// For each module, why it is not wanted.
+    unwanted: Vec<Option<String>>,
+    /// With the modules that are enabled so far.
+    pub(super) platform: Arc<Platform>,
+    pub(super) verdicts: Vec<Verdict>,
+}
+
+impl Decision {
+    /// `switch` is `spec.enabled` of the ModuleConfig.
+    pub(super) fn new(graph: &Graph, base: &Platform, values: &Arc<Value>, switch: impl Fn(ModuleId) -> Option<bool>) -> Self {
+        let mut platform = Provided { values: Arc::clone(values), ..Provided::default() }.onto(base);
+        let (mut unwanted, mut required) = (Vec::new(), Vec::new());
+        for (id, module) in graph.iter().rev() {
+            platform.modules.remove(&module.name);
+            let key = values_key(&module.name) + "Enabled";
+            let why_not = match (switch(id), platform.values.get(&key).and_then(Value::as_bool)) {
+                _ if !module.available => Some("this edition of the platform does not have it".to_owned()),
+                (Some(false), _) => Some("its ModuleConfig disables it".to_owned()),
+                (None, Some(false)) => Some(format!("the global value {key} disables it")),
+                (None, None) if !module.in_bundle && !required.contains(&&module.name) => {
+                    Some("it is not in the bundle, and no ModuleConfig enables it".to_owned())
+                }
+                _ => None,
+            };
+            if why_not.is_none() {
+                required.extend(module.requirements.modules.mandatory.iter().map(|it| &it.name));
+            }
+            unwanted.push(why_not);
+        }
+        unwanted.reverse();
+        Self { unwanted, platform: Arc::new(platform), verdicts: Vec::new() }
+    }
+
+    /// The module that is decided next.
+    pub(super) fn subject(&self) -> ModuleId {
+        ModuleId(self.verdicts.len())
+    }
+
+    /// Goes on to the next module whose enabled component has the last word; nothing when all are decided.
+    pub(super) fn advance(&mut self, graph: &Graph) -> Option<ModuleId> {
+        loop {
+            let id = self.subject();
+            let module = graph.get(id)?;
+            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(graph, module), |why| vec![why]);
+            if reasons.is_empty() {
+                return Some(id);
+            }
+            self.verdicts.push(Verdict::Disabled(reasons));
+        }
+    }
+
+    /// The requirements that are not met, whether the unconfirmed modules turn out to be enabled or not.
+    fn unmet(&self, graph: &Graph, module: &Module) -> Vec<String> {
+        let mut unmet = module.requirements.unmet(&self.platform);
+        if !unmet.is_empty() {
+            let mut confirmed = Platform::clone(&self.platform);
+            for ((_, other), _) in graph.iter().zip(&self.verdicts).filter(|(_, it)| matches!(it, Verdict::Unconfirmed(_))) {
+                confirmed.modules.remove(&other.name);
+            }
+            let either_way = module.requirements.unmet(&confirmed);
+            unmet.retain(|it| either_way.iter().any(|other| other.subject == it.subject));
+        }
+        unmet.iter().map(ToString::to_string).collect()
+    }
+
+    /// Takes what the enabled component has against it; nothing if it could not be asked.
+    pub(super) fn answered(&mut self, graph: &Graph, objections: Option<Vec<String>>) {
+        let verdict = match objections {
+            Some(reasons) if reasons.is_empty() => Verdict::Enabled,
+            Some(reasons) => Verdict::Disabled(reasons),
+            None => Verdict::Unconfirmed(Arc::clone(&self.platform)),
+        };
+        if let Some(module) = graph.get(self.subject()).filter(|_| !matches!(verdict, Verdict::Disabled(_))) {
+            Arc::make_mut(&mut self.platform).modules.insert(module.name.clone(), module.version.clone());
+        }
+        self.verdicts.push(verdict);
+    }
+}

@@ -1,0 +1,75 @@
+//! The state of the scheduler as documents, for `barbless queue` and `scheduler`.
+
+use serde::Serialize;
+
+use super::decision::Verdict;
+use super::{Phase, QueueId, Scheduler, Task};
+use crate::module::Module;
+use crate::pipeline::inspect::{QueueView, TaskView};
+use crate::queue::{Entry, Queue, Time};
+
+/// Where a module stands.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ModuleView {
+    /// The module.
+    #[serde(flatten)]
+    pub module: Module,
+    /// Undecided, Disabled, Disabling, Waiting, Queued or Active.
+    pub state: &'static str,
+    /// Why it is disabled.
+    pub reasons: Vec<String>,
+    /// The modules that the converge has to run before it.
+    pub waits_for: Vec<String>,
+}
+
+impl Scheduler {
+    /// `main` and the parallel queues.
+    #[must_use]
+    pub fn queue_views(&self, now: Time) -> Vec<QueueView> {
+        let view = |(index, queue): (usize, &Queue<Task>)| QueueView {
+            name: QueueId(index).to_string(),
+            length: queue.len(),
+            tasks: queue.iter().map(|entry| self.task_view(entry, now)).collect(),
+        };
+        self.queues.iter().enumerate().map(view).collect()
+    }
+
+    fn task_view(&self, entry: &Entry<Task>, now: Time) -> TaskView {
+        let (name, detail) = entry.task.describe(&self.graph);
+        let view = TaskView { detail, ..TaskView::of(entry, name, now) };
+        match &entry.task {
+            Task::GlobalHookRun(stage, hook) => TaskView { hook: Some(hook.clone()), detail: stage.as_str().to_owned(), ..view },
+            // It shows what it is waiting for.
+            Task::ParallelModuleRun(_) if entry.running.is_some() => {
+                let error = self.queues[1..].iter().flat_map(Queue::iter).find_map(|run| run.failure.clone());
+                TaskView { error, ..view }
+            }
+            Task::ConvergeModules(_, Phase::WaitFunctionalModules) => TaskView { state: "Running", ..view },
+            _ => view,
+        }
+    }
+
+    /// All modules, in order.
+    #[must_use]
+    pub fn module_views(&self) -> Vec<ModuleView> {
+        let all = || self.graph.iter().zip(&self.modules);
+        let current_tier = self.modules.iter().filter(|it| it.due).map(|it| it.tier).min();
+        let views = all().map(|((id, module), standing)| {
+            let (state, reasons) = match &standing.verdict {
+                _ if self.platform.is_none() => ("Undecided", Vec::new()),
+                Verdict::Disabled(reasons) => (if standing.present { "Disabling" } else { "Disabled" }, reasons.clone()),
+                _ if standing.queued => ("Queued", Vec::new()),
+                _ if standing.due => ("Waiting", Vec::new()),
+                _ => ("Active", Vec::new()),
+            };
+            let before = all().filter(|((other, _), it)| {
+                let earlier_tier = Some(it.tier) == current_tier && it.tier < standing.tier;
+                standing.due && it.due && (earlier_tier || self.graph.needs(id).contains(other))
+            });
+            let waits_for = before.map(|((_, other), _)| other.name.clone()).collect();
+            ModuleView { module: module.clone(), state, reasons, waits_for }
+        });
+        views.collect()
+    }
+}

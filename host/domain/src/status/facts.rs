@@ -1,0 +1,177 @@
+//! What is known of an application beside its queues, and what each step of its life makes of that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::Condition;
+use crate::event::{Failure, Loaded, Recorded};
+use crate::health::{ApplicationHealth, Unhealthy};
+use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
+use crate::release::tracking::Tracking;
+
+const ROLLED_BACK: &str =
+    "the objects are those of an earlier revision, as an operator asked, until the settings or the version change";
+
+/// A hook whose last run failed.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Failing {
+    pub(crate) failure: Failure,
+    /// How often in a row.
+    pub(crate) times: u32,
+}
+
+impl Default for Failing {
+    fn default() -> Self {
+        Self { failure: Failure::new("Unknown", ""), times: 0 }
+    }
+}
+
+/// What is known of an application, beside its queues.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Facts {
+    pub(crate) generation: i64,
+    /// Generation of the last reconciliation that ended well.
+    pub(super) reconciled: i64,
+    /// Version that an update leads to.
+    pub(crate) target: Option<String>,
+    /// Version whose objects were applied last.
+    pub(crate) version: Option<String>,
+    pub(crate) filesystem: Condition,
+    pub(crate) loaded: Condition,
+    pub(crate) configured: Condition,
+    pub(crate) hooks: Condition,
+    pub(crate) manifests: Condition,
+    /// What a converge asks of a module beside its runs.
+    pub(super) converge: Condition,
+    /// None until the objects were observed.
+    pub(crate) health: Option<Arc<ApplicationHealth>>,
+    pub(crate) installed: bool,
+    /// It was installed for this very object, and not only found.
+    pub(crate) served: bool,
+    /// Another version was installed in place of an earlier one.
+    pub(crate) updated: bool,
+    pub(crate) suspended: bool,
+    pub(crate) maintained: bool,
+    pub(crate) failing_hooks: BTreeMap<String, Failing>,
+    /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.
+    pub(crate) degraded: BTreeMap<(String, String), String>,
+    pub(crate) deletion: Option<DeletionStep>,
+    pub(crate) removed_without_package: Option<Failure>,
+    pub(crate) dropped: Option<String>,
+    /// Why the rollback that an operator asked for is not done.
+    pub(crate) refused_rollback: Option<Failure>,
+    /// A rollback holds; the version whose objects it brought back.
+    pub(crate) held: Option<String>,
+    /// How far the last apply, rollback or removal came.
+    pub(crate) tracking: Option<Arc<Tracking>>,
+}
+
+impl Facts {
+    /// The objects of one version are in the cluster, and another version is wanted.
+    pub(super) fn updating(&self) -> bool {
+        self.held.is_none() && self.version.is_some() && self.target.is_some() && self.target != self.version
+    }
+
+    /// What an earlier process has installed is installed, also while its package cannot be fetched.
+    pub(crate) fn taken_over(&mut self, recorded: &Recorded) {
+        self.version.clone_from(&recorded.version);
+        self.installed = recorded.version.is_some();
+        self.suspended = self.installed && !recorded.installed;
+        self.updated = recorded.updated;
+        self.served = recorded.version.is_some();
+    }
+
+    /// Objects are being applied, or a hook is in trouble.
+    pub(crate) fn has_news(&self) -> bool {
+        [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. })) || !self.failing_hooks.is_empty() || !self.degraded.is_empty()
+    }
+
+    /// The objects are as rendered, and the first word on their health is still to come.
+    pub(crate) fn awaits_health(&self) -> bool {
+        self.health.is_none() && !self.maintained && self.held.is_none()
+    }
+
+    pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
+        self.health.as_ref()?.unhealthy()
+    }
+
+    pub(crate) fn adopted(&mut self, loaded: &Loaded) {
+        // What an earlier process has installed is installed.
+        if self.version.is_none() && loaded.installed.is_some() {
+            self.version.clone_from(&loaded.installed);
+            self.installed = true;
+        }
+        self.configured = Condition::Unknown;
+        self.hooks = Condition::Unknown;
+        self.manifests = Condition::Unknown;
+    }
+
+    /// What was wrong with settings that are not wanted any more is forgotten.
+    pub(crate) fn settings_are_valid(&mut self) {
+        if matches!(&self.configured, Condition::False { reason, .. } if reason == "SettingsInvalid") {
+            self.configured = Condition::no("SettingsChanged", "the settings are not applied yet");
+        }
+    }
+
+    pub(crate) fn enabled(&mut self) {
+        if matches!(&self.hooks, Condition::False { reason, .. } if reason == "HookInitializationFailed") {
+            self.hooks = Condition::Unknown;
+        }
+    }
+
+    pub(crate) fn converged(&mut self, reason: &str, failure: Option<&Failure>) {
+        self.converge = failure.map_or(Condition::True, |failure| Condition::failed(reason, failure));
+    }
+
+    pub(crate) fn applying(&mut self) {
+        self.manifests = Condition::no("ApplyingManifests", "the objects of the package are being applied");
+    }
+
+    pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
+        let version = self.held.clone().unwrap_or(version);
+        self.updated |= self.version.as_ref().is_some_and(|old| *old != version);
+        self.version = Some(version);
+        self.hooks = Condition::True;
+        self.manifests = Condition::True;
+        // In maintenance the objects do not follow the settings.
+        if self.held.is_some() {
+            self.configured = Condition::no("RolledBack", ROLLED_BACK);
+        } else if !maintenance {
+            self.configured = Condition::True;
+        }
+        self.maintained = maintenance;
+        self.reconciled = self.generation;
+        self.served = true;
+        self.suspended = false;
+        self.installed = true;
+    }
+
+    pub(crate) fn suspended(&mut self) {
+        self.suspended = true;
+        self.manifests = Condition::Unknown;
+        self.hooks = Condition::Unknown;
+        self.health = None;
+        self.held = None;
+    }
+
+    pub(crate) fn failed(&mut self, task: &Task, failure: &Failure) {
+        match task {
+            Task::Deploy { .. } => self.filesystem = Condition::failed("DownloadFailed", failure),
+            Task::Load { .. } | Task::Switch(_) => {
+                self.loaded = Condition::failed("LoadFromFilesystemFailed", failure);
+            }
+            Task::Configure => self.configured = Condition::failed("SettingsInvalid", failure),
+            Task::Enable(_) => self.hooks = Condition::failed("HookInitializationFailed", failure),
+            Task::Run { at: RunAt::Before(_) | RunAt::After(_), .. }
+            | Task::GlobalHook(..)
+            | Task::Disable(DisableAt::Before(_) | DisableAt::After(_)) => {
+                self.hooks = Condition::failed("HookFailed", failure);
+            }
+            Task::Run { .. } | Task::Rollback(_) => {
+                self.manifests = Condition::failed("ManifestsApplyFailed", failure);
+            }
+            Task::Requirements | Task::Disable(_) | Task::CheckDrift | Task::Remove { .. } => {}
+        }
+    }
+}
+
