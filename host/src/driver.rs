@@ -47,7 +47,7 @@ pub(crate) use hooks::{hint_of, in_namespace};
 pub use instance::{Instance, Services};
 pub use library::Library;
 pub(crate) use package::{failure_of, with_hint};
-pub(crate) use release::{View, render_package};
+pub(crate) use release::{View, cluster_failure, render_package};
 pub(crate) use seed::Seed;
 use shown::Changes;
 pub use shown::State;
@@ -100,6 +100,11 @@ impl Handle {
         self.state.copy()
     }
 
+    /// Its own values, once it has any.
+    pub(crate) fn values(&self) -> Option<Arc<serde_json::Value>> {
+        self.context.upgrade()?.instance.data().values.as_ref().map(barbless_domain::values::Values::own)
+    }
+
     /// How many objects the release had when it was applied last.
     #[must_use]
     pub fn objects(&self) -> usize {
@@ -120,17 +125,23 @@ pub fn now() -> Time {
 }
 
 /// The clock of a loop: moments for waiting, see [`Moments`].
-struct LoopClock {
+pub(crate) struct LoopClock {
     moments: Moments,
     started: Instant,
 }
 
 impl LoopClock {
-    fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self { moments: Moments::new(now(), Duration::ZERO), started: Instant::now() }
     }
 
-    fn now(&mut self) -> Time {
+    /// How long to sleep for a moment that may never come.
+    pub(crate) fn until(&mut self, wake: Option<Time>) -> Duration {
+        let now = self.now();
+        wake.map_or(SLEEP_MAX, |at| Duration::from_millis(at.0.saturating_sub(now.0)).min(SLEEP_MAX))
+    }
+
+    pub(crate) fn now(&mut self) -> Time {
         self.moments.at(now(), self.started.elapsed())
     }
 }
@@ -169,6 +180,17 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
     };
     tokio::spawn(driver.run());
     Handle { context: inspected, events, state: shown, objects, stop, drain, told }
+}
+
+/// Removes the webhooks and the release of a module whose package is gone. No hook of any kind runs.
+pub(crate) async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
+    let (events, _) = mpsc::channel(1);
+    let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
+    // JOIN(webhooks): unregister.
+    match Box::pin(release::uninstall(&context, true, &CancellationToken::new())).await {
+        Answer::Failed(failure) => Err(failure),
+        _ => Ok(()),
+    }
 }
 
 /// What performers of effects work with.
@@ -241,13 +263,10 @@ impl Driver {
         let mut platform = self.context.services.platform.clone();
         let mut known = platform.borrow_and_update().clone();
         while !self.state.read(App::is_finished) {
-            let now = self.clock.now();
-            let pause = self
-                .state
-                .read(App::wake)
-                .map_or(SLEEP_MAX, |at| Duration::from_millis(at.0.saturating_sub(now.0)).min(SLEEP_MAX));
-            let mut event = tokio::select! {
-                Ok(()) = platform.changed() => {
+            let pause = self.clock.until(self.state.read(App::wake));
+            let event = tokio::select! {
+                // A module hears of it from its scheduler.
+                Ok(()) = platform.changed(), if !self.context.instance.id.is_module() => {
                     let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
                     self.step(Event::Requirements(package::unmet_requirements(&self.context)));
                     if known.renders_like(&before) { Event::Tick } else { Event::PlatformChanged }
@@ -260,13 +279,9 @@ impl Driver {
                 () = self.drain.cancelled(), if !self.state.read(App::would_repeat_hooks) => break,
                 () = tokio::time::sleep(pause) => Event::Tick,
             };
-            match &mut event {
-                Event::Answered(ticket, answer) => {
+            match &event {
+                Event::Answered(ticket, _) => {
                     self.flying.remove(ticket);
-                    // A change of the platform may have overtaken the answer.
-                    if let Answer::Requirements(unmet) = answer {
-                        *unmet = package::unmet_requirements(&self.context);
-                    }
                 }
                 Event::Observed(desired) => self.remember(desired).await,
                 _ => {}
@@ -287,8 +302,18 @@ impl Driver {
         self.spans.before(&event);
         let effects = self.state.step(|app| pipeline::step(app, event, now));
         self.state.read(|app| self.spans.after(app));
+        let mut asked = None;
         for effect in effects {
-            self.perform(effect);
+            match effect {
+                Effect::CheckRequirements { ticket } => asked = Some((ticket, words(&effect))),
+                effect => self.perform(effect),
+            }
+        }
+        // Answered here and now, so that no change of the platform overtakes the answer.
+        if let Some((ticket, what)) = asked {
+            let answer = Answer::Requirements(package::unmet_requirements(&self.context));
+            self.context.notice(Notice::Ended { what, ms: 0, outcome: outcome(&answer) });
+            self.step(Event::Answered(ticket, answer));
         }
     }
 
@@ -311,6 +336,11 @@ impl Driver {
                 tracing::debug!(application = %self.context.instance.id, ticket = ticket.0, cause = cause.as_str(), "cancelling");
                 if let Some(stop) = self.flying.get(&ticket) {
                     stop.now(Some(cause));
+                }
+            }
+            Effect::Signal(signal) => {
+                if let Some(scheduler) = &self.context.instance.scheduler {
+                    scheduler(signal);
                 }
             }
             Effect::WriteStatus(status) => {
@@ -395,7 +425,6 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             boxed(async move { package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded) })
         }
         Effect::Adopt { .. } => return done(package::adopt(&context)),
-        Effect::CheckRequirements { .. } => return Answer::Requirements(package::unmet_requirements(&context)),
         Effect::Configure { settings, .. } => boxed(async move { done(package::configure(&context, settings).await) }),
         Effect::StartBindings { .. } => boxed(async move { bindings::start(&context, &stop.token).await }),
         Effect::StopBindings { .. } => boxed(async move {
@@ -438,8 +467,16 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             boxed(async move { report::persist_suspension(&context, step).await })
         }
         Effect::RemoveFinalizer { .. } => boxed(async move { done(report::remove_finalizer(&context).await) }),
+        Effect::CheckEnabled { platform, .. } => boxed(async move {
+            package::check_enabled(&context, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
+        }),
+        Effect::EnsureCrds { .. } => boxed(async move { done(definitions::ensure(&context).await) }),
+        // JOIN(webhooks): register or unregister, then Answer::Registered(registered).
+        Effect::SetWebhooks { registered, .. } => return Answer::Registered(registered),
         // The loop does these itself.
-        Effect::Cancel { .. } | Effect::WriteStatus(_) => return Answer::Done,
+        Effect::CheckRequirements { .. } | Effect::Signal(_) | Effect::Cancel { .. } | Effect::WriteStatus(_) => {
+            return Answer::Done;
+        }
     };
     match dropped {
         Some(token) => token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled),
@@ -470,6 +507,11 @@ fn words(effect: &Effect) -> String {
         Effect::PersistDeletion { step, .. } => format!("write down deletion step {}", step.as_str()),
         Effect::PersistSuspension { .. } => "write down the step of the suspension".to_owned(),
         Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
+        Effect::CheckEnabled { .. } => "ask whether it is enabled".to_owned(),
+        Effect::EnsureCrds { .. } => "apply definitions".to_owned(),
+        Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
+        Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
+        Effect::Signal(_) => "tell the scheduler".to_owned(),
         Effect::Cancel { .. } => "cancel".to_owned(),
         Effect::WriteStatus(_) => "write status".to_owned(),
     }

@@ -21,6 +21,7 @@ mod history;
 pub mod https;
 mod inspect;
 pub mod metrics;
+pub mod modules;
 pub mod notice;
 pub mod plan;
 mod render;

@@ -23,6 +23,7 @@ use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::driver::State;
+use crate::modules::Modules;
 
 mod process;
 mod state;
@@ -45,6 +46,7 @@ struct Inner {
     /// States, each with the number of its registration.
     applications: Mutex<BTreeMap<String, (u64, State)>>,
     registrations: AtomicU64,
+    modules: Mutex<std::sync::Weak<Modules>>,
     process: Process,
 }
 
@@ -72,6 +74,11 @@ impl Metrics {
         let number = self.0.registrations.fetch_add(1, Ordering::Relaxed);
         locked(&self.0.applications).insert(application.to_owned(), (number, state));
         Registration { metrics: self.clone(), application: application.to_owned(), number }
+    }
+
+    /// The queues of these modules are exported, as long as they are there.
+    pub(crate) fn show_modules(&self, modules: &Arc<Modules>) {
+        *locked(&self.0.modules) = Arc::downgrade(modules);
     }
 
     /// The metrics that belong to no application.
@@ -223,6 +230,9 @@ impl Collector for HostPage {
         let mut gauges = state::Gauges::default();
         for (name, state) in &applications {
             state.read(|app| gauges.read(name, app));
+        }
+        if let Some(modules) = locked(&self.0.0.modules).upgrade() {
+            modules.scheduler(|scheduler| gauges.read_scheduler(scheduler, *modules.paused().borrow() != Some(false)));
         }
         gauges.encode(&mut encoder)
     }

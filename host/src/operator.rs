@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::catalogue::Catalogue;
 use crate::driver::{Library, Services};
 use crate::metrics::Metrics;
+use crate::modules::Modules;
 use crate::notice::Notices;
 use crate::report::{Exit, Report};
 use crate::runs::RunLog;
@@ -56,6 +57,12 @@ impl Shared {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.fence.is_open()
+    }
+
+    /// Its modules, if it has any.
+    #[must_use]
+    pub fn modules(&self) -> Option<&Modules> {
+        self.config.modules.as_deref()
     }
 
     /// Whether it knows all Applications, and so could take over.
@@ -131,6 +138,9 @@ impl Operator {
         }
         // Port 0 has become a number.
         config.https.secure_listen = https.as_ref().map(https::Server::address);
+        if let Some(modules) = &config.modules {
+            metrics.show_modules(modules);
+        }
         let fence = Fence::default();
         let services = Arc::new(Services {
             cluster: cluster.fenced(&fence),

@@ -108,6 +108,12 @@ impl From<Failure> for Report {
     }
 }
 
+impl From<barbless_cluster::Error> for Report {
+    fn from(error: barbless_cluster::Error) -> Self {
+        Self::new(error.reason(), error.chain())
+    }
+}
+
 impl From<Report> for Failure {
     fn from(report: Report) -> Self {
         let message = match report.place {

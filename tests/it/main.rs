@@ -13,6 +13,7 @@ mod hostile;
 mod life;
 mod metrics;
 mod migration;
+mod modules;
 mod operator;
 mod plan;
 mod release;

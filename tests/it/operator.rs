@@ -77,7 +77,7 @@ pub(crate) fn witnessed(name: &str, version: &str, more: &str) -> PackageSource 
 }
 
 /// For a manifest: the package needs the module `db`.
-const NEEDS_DB: &str = "requirements: {modules: {mandatory: [{name: db, constraint: '>= 1'}]}}";
+pub(crate) const NEEDS_DB: &str = "requirements: {modules: {mandatory: [{name: db, constraint: '>= 1'}]}}";
 
 /// A condition of an object as `Status/Reason`; empty if it has none such.
 pub(crate) fn condition(object: &Value, kind: &str) -> String {
@@ -242,8 +242,11 @@ impl Stage {
 
     /// Sends a request about an object of the namespace, such as `configmaps/x` of `api/v1`. A patch is a merge patch.
     pub(crate) async fn send(&self, method: &str, api: &str, object: &str, body: &Value) -> kube::Result<Value> {
+        self.request(method, &format!("/{api}/namespaces/{}/{object}", self.api.namespace()), body).await
+    }
+
+    pub(crate) async fn request(&self, method: &str, path: &str, body: &Value) -> kube::Result<Value> {
         let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
-        let path = format!("/{api}/namespaces/{}/{object}", self.api.namespace());
         let request = axum::http::Request::builder().method(method).uri(path).header("content-type", kind);
         self.cluster.client().request(request.body(body.to_string().into_bytes()).unwrap()).await
     }
@@ -275,7 +278,7 @@ impl Stage {
     }
 
     /// Waits until its ConfigMap has this in its data; null once there is none.
-    async fn shows(&self, name: &str, key: &str, value: Value) {
+    pub(crate) async fn shows(&self, name: &str, key: &str, value: Value) {
         eventually(&format!("{key} of {name} to be {value}"), async || {
             let config = self.config_map(&format!("{name}-config")).await;
             if config["data"][key] == value { Ok(()) } else { Err(config["data"].to_string()) }
@@ -284,7 +287,7 @@ impl Stage {
     }
 
     /// Waits until its suspension has ended.
-    async fn suspended(&self, name: &str) {
+    pub(crate) async fn suspended(&self, name: &str) {
         self.shows(name, "word", Value::Null).await;
         self.until(name, "suspended", |it| {
             condition(it, "Stalled") == "True/Suspended" && it["status"]["suspensionStep"].is_null()

@@ -24,7 +24,7 @@ use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, ESTABLISH_WAIT};
 use crate::request::{Target, annotation, metadata};
 use crate::watch::{WatchEvent, WatchSpec};
 
-const MANAGER: &str = "barbless";
+pub(crate) const MANAGER: &str = "barbless";
 /// For what a user does through us, as another tool of theirs would.
 const USER_MANAGER: &str = "barbless-cli";
 
@@ -164,10 +164,14 @@ fn is_established(definition: &Value) -> bool {
 }
 
 fn gvk() -> Gvk {
-    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: "Application".to_owned() }
+    crate::crd::gvk("Application")
 }
 
-fn reference(id: &ApplicationId) -> ObjectRef {
+/// The object that shows the status of an application or a module, and takes the requests for it.
+pub(crate) fn reference(id: &ApplicationId) -> ObjectRef {
+    if id.is_module() {
+        return crate::module::reference(crate::module::MODULE, id.name());
+    }
     ObjectRef { gvk: gvk(), namespace: id.namespace().to_owned(), name: id.name().to_owned() }
 }
 
@@ -218,7 +222,7 @@ fn desired(application: &Application) -> Desired {
     desired
 }
 
-fn recorded(status: &ApplicationStatus) -> Recorded {
+pub(crate) fn recorded(status: &ApplicationStatus) -> Recorded {
     let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.status == "True");
     Recorded {
         generation: status.observed_generation.unwrap_or_default(),
@@ -593,7 +597,7 @@ impl Cluster {
             let status = serde_json::to_value(status)
                 .map_err(|error| Error::Malformed { object: format!("status of {target}"), why: error.to_string() })?;
             Ok(Some(Write::Status(json!({
-                "apiVersion": format!("{GROUP}/{VERSION}"), "kind": "Application",
+                "apiVersion": format!("{GROUP}/{VERSION}"), "kind": target.gvk.kind,
                 "metadata": {
                     "namespace": target.namespace, "name": target.name,
                     "resourceVersion": metadata(live, "resourceVersion"),

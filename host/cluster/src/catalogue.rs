@@ -11,13 +11,12 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::{Value, json};
 
-use crate::crd::{GROUP, VERSION};
+use crate::application::MANAGER;
 use crate::event::seconds;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
 use crate::request::Target;
 use crate::{Cluster, Error, Observation, WatchSpec};
 
-const MANAGER: &str = "barbless";
 /// Characters of a message in a condition; registries and packages have a say in it.
 const MESSAGE_CHARACTERS: usize = 2000;
 
@@ -28,7 +27,7 @@ fn gvk(kind: Kind) -> Gvk {
         Kind::Version => "ApplicationPackageVersion",
         Kind::Repository => "PackageRepository",
     };
-    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: kind.to_owned() }
+    crate::crd::gvk(kind)
 }
 
 fn reference(kind: Kind, name: &str) -> ObjectRef {
@@ -77,7 +76,7 @@ impl Cluster {
         let mut fields = status.cloned().unwrap_or_default();
         fields["observedGeneration"] = object["metadata"]["generation"].clone();
         fields["conditions"] = conditions(METADATA_LOADED, status.map(|_| ""));
-        self.set_status(Kind::Version, name, &fields).await?;
+        self.set_status(&reference(Kind::Version, name), &fields).await?;
         self.label_version(name, &json!({DRAFT_LABEL: status.is_err().to_string(), EXISTS_LABEL: "true"})).await
     }
 
@@ -128,7 +127,7 @@ impl Cluster {
             fields["syncTime"] = seconds(jiff::Timestamp::now()).into();
             (fields["packages"], fields["packagesCount"]) = (packages.into(), packages.len().into());
         }
-        self.set_status(Kind::Repository, name, &fields).await
+        self.set_status(&reference(Kind::Repository, name), &fields).await
     }
 
     /// Carries out one write of a plan.
@@ -138,7 +137,7 @@ impl Cluster {
     pub async fn write_catalogue(&self, write: &Write) -> Result<(), Error> {
         match write {
             Write::CreatePackage(name) => self.create_named(Kind::Package, name, json!({})).await.map(drop),
-            Write::Status(kind, name, fields) => self.set_status(*kind, name, fields).await,
+            Write::Status(kind, name, fields) => self.set_status(&reference(*kind, name), fields).await,
             Write::Finalizers(kind, meta, finalizers) => {
                 let metadata = json!({"resourceVersion": meta.resource_version, "finalizers": finalizers});
                 self.set_metadata(*kind, &meta.name, &metadata).await
@@ -165,8 +164,8 @@ impl Cluster {
     }
 
     /// Replaces fields of a status as wholes: a merge patch would keep what a schema or a map has lost.
-    async fn set_status(&self, kind: Kind, name: &str, fields: &Value) -> Result<(), Error> {
-        let at = Target { resource: &self.resolve(&gvk(kind)).await?, object: &reference(kind, name) };
+    pub(crate) async fn set_status(&self, target: &ObjectRef, fields: &Value) -> Result<(), Error> {
+        let at = Target { resource: &self.resolve(&target.gvk).await?, object: target };
         let mut races = 0;
         loop {
             let Some(mut object) = self.get_in(&at).await? else { return Ok(()) };
@@ -189,8 +188,8 @@ impl Cluster {
     }
 }
 
-/// The one condition that an object of the catalogue has.
-fn conditions(kind: &str, outcome: Result<&str, &Failure>) -> Value {
+/// The one condition that an object of the catalogue or a ModuleConfig has.
+pub(crate) fn conditions(kind: &str, outcome: Result<&str, &Failure>) -> Value {
     let (status, reason, message) = match outcome {
         Ok(message) => ("True", "Succeeded", message.to_owned()),
         Err(Failure { reason, message, hint: Some(hint), .. }) => {

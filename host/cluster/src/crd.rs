@@ -5,12 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::identity::ApplicationId;
+use barbless_domain::identity::{ApplicationId, Gvk};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::{CustomResource, CustomResourceExt};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+
+mod module;
+
+pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
 
 /// Group of the custom resources.
 pub const GROUP: &str = "deckhouse.io";
@@ -18,6 +22,12 @@ pub const GROUP: &str = "deckhouse.io";
 pub const VERSION: &str = "v1alpha1";
 /// Finalizer on an Application whose objects are not removed yet.
 pub const FINALIZER: &str = "application.deckhouse.io/barbless";
+
+/// One of the kinds of this group.
+#[must_use]
+pub fn gvk(kind: &str) -> Gvk {
+    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: kind.to_owned() }
+}
 
 /// Any map.
 fn free_form(_: &mut SchemaGenerator) -> Schema {
@@ -612,7 +622,19 @@ pub fn crds() -> Vec<Value> {
         {"rule": "self.metadata.name != 'local'", "message": "the name 'local' stands for the folders of the operator"},
         {"rule": "self.metadata.name.size() <= 63", "message": "the name is a label value: 63 characters at most"},
     ]);
-    vec![application, definition(&ApplicationPackage::crd()), definition(&ApplicationPackageVersion::crd()), repository]
+    let mut config = definition(&ModuleConfig::crd());
+    config["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = json!([
+        {"rule": "self.metadata.name != 'global' || !(has(self.spec.enabled) || has(self.spec.maintenance))",
+         "message": "global hooks always run: the ModuleConfig 'global' has only settings and their version"},
+    ]);
+    vec![
+        application,
+        definition(&ApplicationPackage::crd()),
+        definition(&ApplicationPackageVersion::crd()),
+        repository,
+        definition(&Module::crd()),
+        config,
+    ]
 }
 
 fn definition(crd: &CustomResourceDefinition) -> Value {

@@ -67,13 +67,15 @@ impl Cluster {
             hasher.update([0]);
         }
         let hash: String = hasher.finalize().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let about = crate::application::reference(application);
         let target = ObjectRef {
             gvk: barbless_domain::identity::Gvk {
                 group: String::new(),
                 version: "v1".to_owned(),
                 kind: "Event".to_owned(),
             },
-            namespace: application.namespace().to_owned(),
+            // Kubernetes wants Events about cluster-scoped objects there.
+            namespace: if application.is_module() { "default" } else { application.namespace() }.to_owned(),
             name: format!("{}.{hash}", application.name()),
         };
         let resource = self.resolve(&target.gvk).await?;
@@ -83,8 +85,8 @@ impl Cluster {
             "apiVersion": "v1", "kind": "Event",
             "metadata": {"name": target.name, "namespace": target.namespace},
             "involvedObject": {
-                "apiVersion": format!("{GROUP}/{VERSION}"), "kind": "Application",
-                "namespace": application.namespace(), "name": application.name(), "uid": uid,
+                "apiVersion": format!("{GROUP}/{VERSION}"), "kind": about.gvk.kind,
+                "namespace": about.namespace, "name": application.name(), "uid": uid,
             },
             "type": kind.as_str(), "reason": reason, "message": message,
             "source": {"component": COMPONENT}, "reportingComponent": COMPONENT, "reportingInstance": COMPONENT,

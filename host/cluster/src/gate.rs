@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tower::BoxError;
 
 use crate::Cluster;
-use crate::crd::GROUP;
+use crate::crd::{GROUP, VERSION};
 use crate::limits::{IN_FLIGHT, IN_FLIGHT_COUNTS};
 
 #[cfg(test)]
@@ -72,14 +72,19 @@ impl Cluster {
     }
 
     /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
-    /// `Application` and Events, it still writes as itself.
+    /// `Application` or `Module` and Events, it still writes as itself.
     #[must_use]
     pub fn as_service_account(&self, namespace: &str, name: &str) -> Self {
         let (client, user) = (self.inner.plain.clone(), format!("system:serviceaccount:{namespace}:{name}"));
-        let (own, events) = (format!("/apis/{GROUP}/"), format!("/api/v1/namespaces/{namespace}/events"));
+        let own = [
+            format!("/apis/{GROUP}/{VERSION}/namespaces/{namespace}/applications/"),
+            format!("/apis/{GROUP}/{VERSION}/modules/"),
+            format!("/api/v1/namespaces/{namespace}/events"),
+            "/api/v1/namespaces/default/events".to_owned(),
+        ];
         let service = tower::service_fn(move |mut request: Request<Body>| {
-            let path = request.uri().path();
-            let user = (!path.starts_with(&own) && !path.starts_with(&events)).then(|| HeaderValue::from_str(&user));
+            let is_own = own.iter().any(|path| request.uri().path().starts_with(path));
+            let user = (!is_own).then(|| HeaderValue::from_str(&user));
             let client = client.clone();
             async move {
                 if let Some(user) = user {

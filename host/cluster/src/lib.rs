@@ -21,6 +21,7 @@ mod gate;
 mod inventory;
 mod lease;
 mod limits;
+mod module;
 mod perform;
 mod preview;
 mod record;
@@ -45,6 +46,7 @@ pub use event::EventType;
 pub use gate::Fence;
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease};
+pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure};
 pub use preview::{Foreseen, ForeseenOperation, Outlook, Role, SettledField, harmless};
 pub use record::{

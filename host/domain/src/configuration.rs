@@ -118,7 +118,8 @@ impl Configuration {
             if rule.packages.is_empty() && rule.modules.is_empty() {
                 reading.refuse(&format!("/grants/{index}"), &"must name `packages` or `modules`");
             } else if of_applications && !rule.modules.is_empty() {
-                let why = "does not go with `packages`, `repositories` or `namespaces`: give modules a rule of their own";
+                let why =
+                    "does not go with `packages`, `repositories` or `namespaces`: give modules a rule of their own";
                 reading.refuse(&format!("/grants/{index}/modules"), &why);
             }
             grants.push(rule);
@@ -143,7 +144,9 @@ impl Configuration {
     }
 
     fn first(&self, matches: impl Fn(&&Rule) -> bool) -> Trust {
-        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) = self.grants.iter().find(matches).cloned() else {
+        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) =
+            self.grants.iter().find(matches).cloned()
+        else {
             return Trust::default();
         };
         Trust { as_requested, permissions, interfaces, service_account }

@@ -154,6 +154,7 @@ pub struct Scheduler {
 #[derive(Debug, Clone)]
 struct Standing {
     switch: Option<bool>,
+    settings: Value,
     verdict: Verdict,
     /// Its own, or that of the latest enabled module that it depends on.
     tier: Tier,
@@ -171,7 +172,7 @@ struct Standing {
 
 impl Standing {
     fn is_enabled(&self) -> bool {
-        !matches!(self.verdict, Verdict::Disabled(_))
+        self.verdict.against().is_none()
     }
 }
 
@@ -181,6 +182,7 @@ impl Scheduler {
     pub fn new(graph: Arc<Graph>, policy: Policy, base: Platform, present: &BTreeSet<ModuleId>) -> Self {
         let modules = graph.iter().map(|(id, module)| Standing {
             switch: None,
+            settings: Value::Null,
             verdict: Verdict::Disabled(Vec::new()),
             tier: Tier::of(module),
             present: present.contains(&id),
@@ -271,7 +273,10 @@ impl Scheduler {
     /// Whether a task is on its way that has not failed. Otherwise it is idle, or stalled.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        let working = self.main().head().filter(|head| head.running.is_some() && !matches!(head.task, Task::ParallelModuleRun(_)));
+        let working = self
+            .main()
+            .head()
+            .filter(|head| head.running.is_some() && !matches!(head.task, Task::ParallelModuleRun(_)));
         working.into_iter().chain(self.queues[1..].iter().flat_map(Queue::iter)).any(|entry| entry.failures == 0)
     }
 
@@ -279,7 +284,8 @@ impl Scheduler {
     /// work, not for what keeps failing, and not for ever.
     fn pause(&mut self) {
         self.busy_since = self.is_busy().then(|| self.busy_since.unwrap_or(self.now));
-        let paused = self.platform.is_none() || self.busy_since.is_some_and(|since| self.now < since.after(limits::MARKETPLACE_PAUSE));
+        let paused = self.platform.is_none()
+            || self.busy_since.is_some_and(|since| self.now < since.after(limits::MARKETPLACE_PAUSE));
         if std::mem::replace(&mut self.paused, paused) != paused {
             self.out.push(Output::Pause(paused));
         }
@@ -290,6 +296,9 @@ impl Scheduler {
         for (id, Wish { enabled, desired }) in std::mem::take(&mut self.wishes) {
             if let Some(module) = self.modules.get_mut(id.0) {
                 switched |= std::mem::replace(&mut module.switch, enabled) != enabled;
+                if std::mem::replace(&mut module.settings, desired.settings.clone()) != desired.settings {
+                    switched |= self.settings_changed(id);
+                }
             }
             // The module knows what that means for it, and asks for a turn.
             self.tell(id, Event::Observed(desired));
@@ -297,6 +306,22 @@ impl Scheduler {
         if switched {
             self.request_converge(Reason::KubeConfigChanged);
         }
+    }
+
+    /// The enabled component reads the settings, so it is asked again: before the next run of an enabled module, which
+    /// leaves the others alone. Says whether it takes a converge.
+    fn settings_changed(&mut self, id: ModuleId) -> bool {
+        let module = &mut self.modules[id.0];
+        let declined = matches!(module.verdict, Verdict::Declined(_));
+        if module.is_enabled() {
+            module.verdict = Verdict::Unconfirmed;
+            let mut runs =
+                self.queues.iter_mut().filter_map(Queue::head_mut).filter(|it| it.task == Task::ModuleRun(id));
+            if runs.next().and_then(|run| run.running.take()).is_some() {
+                self.tell(id, Event::Turn(None));
+            }
+        }
+        declined || (self.phase() == Some(Phase::DecideEnabled) && id <= self.decision.subject())
     }
 
     fn turn_wanted(&mut self, id: ModuleId, cause: Cause) {

@@ -18,7 +18,7 @@ pub struct Desired {
     pub generation: i64,
     /// Version of the package.
     pub version: String,
-    /// `spec.settings`; an empty object if absent.
+    /// `spec.settings`; an empty object if absent, null if they were refused and no earlier ones stand in.
     pub settings: Value,
     /// `spec.maintenance: NoResourceReconciliation`.
     pub maintenance: bool,
@@ -46,6 +46,15 @@ pub struct Desired {
     pub recorded: Recorded,
 }
 
+impl Desired {
+    /// Why there are no settings to work with.
+    #[must_use]
+    pub fn without_settings(&self) -> Option<&Failure> {
+        let refused = self.refused.iter().find(|it| it.place == crate::values::SETTINGS);
+        refused.filter(|_| self.settings.is_null()).map(|it| &it.failure)
+    }
+}
+
 /// What an earlier process left in the status of an `Application`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -60,6 +69,14 @@ pub struct Recorded {
     pub updated: bool,
     /// Step of a suspension that has not ended.
     pub suspension_step: Option<DeletionStep>,
+}
+
+impl Recorded {
+    /// Whether something was installed, and is not wholly removed.
+    #[must_use]
+    pub fn has_begun(&self) -> bool {
+        self.version.is_some() || self.suspension_step.is_some()
+    }
 }
 
 /// A request of an operator that comes to nothing.

@@ -120,7 +120,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     match event {
         Event::Observed(desired) => app.observed(desired, now, &mut out),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
-        Event::Requirements(unmet) if app.id.is_module() => *app.unmet = Some(unmet),
+        Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(),
@@ -521,7 +521,8 @@ impl App {
 
     /// The hooks of a stage: by order, then by name.
     fn hooks_at(&self, stage: Stage) -> Vec<String> {
-        let skipped = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) && self.disables_without_hooks();
+        let skipped =
+            matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) && self.disables_without_hooks();
         self.loaded.as_ref().filter(|_| !skipped).map(|loaded| loaded.hooks_at(stage)).unwrap_or_default()
     }
 }

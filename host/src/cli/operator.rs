@@ -36,6 +36,18 @@ pub struct Operator {
     /// A folder of packages, for Applications that name no repository; may be given several times.
     #[arg(long, env = "BARBLESS_PACKAGES", value_name = "DIR")]
     pub packages: Vec<PathBuf>,
+    /// A folder with `modules/` and `global-hooks/`: the platform. Releases of modules that it no longer has are removed.
+    #[arg(long, env = "BARBLESS_MODULES", value_name = "DIR")]
+    pub modules: Option<PathBuf>,
+    /// The namespace of the releases of modules; the operator's own with `-modules` unless given.
+    #[arg(long, value_name = "NAMESPACE", value_parser = namespace, requires = "modules")]
+    pub modules_namespace: Option<String>,
+    /// The bundle whose modules are enabled unless something else is said.
+    #[arg(long, default_value = "Default", value_name = "NAME", requires = "modules")]
+    pub bundle: String,
+    /// The edition of the platform, as manifests of modules name it.
+    #[arg(long, value_name = "NAME", requires = "modules")]
+    pub edition: Option<String>,
     /// Keep bundles, compiled components and run records in this folder.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
@@ -60,6 +72,12 @@ pub struct Operator {
     /// Longest wait before a hook of a schedule or an event is tried again.
     #[arg(long, default_value = "1m", value_name = "DURATION", value_parser = seconds)]
     pub hook_retry_max: Duration,
+    /// Wait after the first failure of a task of a module or a global hook; it doubles with each further one.
+    #[arg(long, default_value = "5s", value_name = "DURATION", value_parser = seconds)]
+    pub module_retry_first: Duration,
+    /// Longest wait before such a task is tried again.
+    #[arg(long, default_value = "32s", value_name = "DURATION", value_parser = seconds)]
+    pub module_retry_max: Duration,
     /// How often objects that somebody deleted are looked for; up to a quarter is added, by application.
     #[arg(long, default_value = "4m", value_name = "DURATION", value_parser = seconds)]
     pub restoration_interval: Duration,

@@ -41,12 +41,8 @@ impl Handle {
         for hook in package.iter().flat_map(|package| &package.hooks) {
             let (_, mut states) = context.instance.inputs_of(hook.name());
             for binding in hook.declaration.kubernetes() {
-                let off = || SnapshotState::NotSynchronised("the watch is not running".to_owned());
-                snapshots.push((
-                    hook.name().to_owned(),
-                    binding.clone(),
-                    states.remove(&binding.name).unwrap_or_else(off),
-                ));
+                snapshots
+                    .extend(states.remove(&binding.name).map(|state| (hook.name().to_owned(), binding.clone(), state)));
             }
         }
         Some(Inspection { app: self.state(), context, package, plan, values, settings, snapshots })

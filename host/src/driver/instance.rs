@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use barbless_cluster::Cluster;
 use barbless_domain::configuration::Trust;
 use barbless_domain::declaration::Hook;
+use barbless_domain::effect::Signal;
 use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
@@ -58,6 +59,17 @@ pub struct Services {
     pub owner: String,
     /// Versions and modules of the platform.
     pub platform: watch::Receiver<Platform>,
+}
+
+impl Services {
+    /// The same for one application: with its platform, and as its ServiceAccount if it is given one.
+    pub(crate) fn of(&self, id: &ApplicationId, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
+        let mut services = Self { platform, ..self.clone() };
+        if let Some(account) = &trust.service_account {
+            services.cluster = services.cluster.as_service_account(id.namespace(), account);
+        }
+        Arc::new(services)
+    }
 }
 
 impl std::fmt::Debug for Services {
@@ -120,6 +132,8 @@ pub struct Instance {
     pub(crate) known_seed: Option<Seed>,
     /// A moment in place of the clock of the machine.
     pub moment: Option<Time>,
+    /// Takes what a module tells its scheduler; it does not wait.
+    pub(crate) scheduler: Option<Box<dyn Fn(Signal) + Send + Sync>>,
     data: Mutex<Data>,
     pub(super) bindings: tokio::sync::Mutex<Option<Bindings>>,
     /// Held from the check of the values of a run until they are committed, operations included: what was found valid
@@ -213,6 +227,7 @@ impl Instance {
             skip_helm_hooks: false,
             known_seed: None,
             moment: None,
+            scheduler: None,
             data: Mutex::default(),
             bindings: tokio::sync::Mutex::default(),
             committing: tokio::sync::Mutex::default(),
@@ -268,7 +283,13 @@ impl Instance {
         let computed = data.values.as_ref().map_or_else(nothing, |values| values.computed().clone());
         let stores = data.snapshots.get_mut(hook);
         let views = stores.map(|stores| stores.iter_mut().map(|(binding, store)| (binding.clone(), store.view())));
-        (computed, views.into_iter().flatten().collect())
+        let mut snapshots: BTreeMap<_, _> = views.into_iter().flatten().collect();
+        // The onStartup hooks of a module run before its watches.
+        for binding in data.current.iter().filter_map(|it| it.declaration(hook)).flat_map(HookDeclaration::kubernetes) {
+            let off = || SnapshotState::NotSynchronised("the watch is not running".to_owned());
+            snapshots.entry(binding.name.clone()).or_insert_with(off);
+        }
+        (computed, snapshots)
     }
 
     /// The values document and the effective settings.

@@ -9,6 +9,7 @@ use barbless_sandbox::{Component, Sandbox};
 use tokio::sync::OnceCell;
 
 use super::package::failure_of;
+use crate::catalogue::blocking;
 
 type Slot = OnceCell<Result<Compiled, Failure>>;
 
@@ -34,7 +35,7 @@ impl Library {
     /// Reads and compiles a bundle, or waits for whoever does that with the same bundle. A failure is shared by those who
     /// waited for it, and then forgotten.
     pub(crate) async fn open(&self, sandbox: &Sandbox, source: PackageSource) -> Result<(Compiled, Loan), Failure> {
-        let (digest, source) = off_thread(move || (source.digest(), source)).await?;
+        let (digest, source) = blocking(move || Ok((source.digest(), source))).await?;
         let slot = {
             let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             slots.retain(|_, slot| slot.strong_count() > 0);
@@ -48,7 +49,7 @@ impl Library {
 }
 
 async fn compile(sandbox: &Sandbox, source: PackageSource) -> Result<Compiled, Failure> {
-    let package = off_thread(move || Package::load(source)).await?.map_err(|problems| failure_of(&problems))?;
+    let package = blocking(move || Package::load(source).map_err(|problems| failure_of(&problems))).await?;
     let mut components = Vec::new();
     for path in &package.components {
         let Some(bytes) = package.component(path) else { continue };
@@ -58,10 +59,4 @@ async fn compile(sandbox: &Sandbox, source: PackageSource) -> Result<Compiled, F
         components.push((path.clone(), component));
     }
     Ok(Compiled { package: Arc::new(package), components })
-}
-
-/// A large bundle must not hold up the thread that other applications run on.
-async fn off_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Failure::new("InternalError", format!("reading the package: {error}")))
 }

@@ -80,7 +80,10 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
     let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;
-    if upgrades && let unmet @ [_, ..] = unmet_by(context, &loaded).as_slice() {
+    if upgrades
+        && !context.instance.id.is_module()
+        && let unmet @ [_, ..] = unmet_by(context, &loaded).as_slice()
+    {
         let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
         let hint = "the installed version stays until the requirements of the new one are met";
         return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) });

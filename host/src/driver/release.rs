@@ -698,6 +698,6 @@ pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
-pub(super) fn cluster_failure(error: barbless_cluster::Error) -> Failure {
+pub(crate) fn cluster_failure(error: barbless_cluster::Error) -> Failure {
     Failure::new(error.reason(), error.chain())
 }

@@ -119,6 +119,9 @@ fn name(effect: &Effect) -> &'static str {
         Effect::Adopt { .. } => "package.adopt",
         Effect::Undeploy { .. } => "package.forget",
         Effect::CheckRequirements { .. } => "requirements.check",
+        Effect::CheckEnabled { .. } => "module.check_enabled",
+        Effect::EnsureCrds { .. } => "module.ensure_crds",
+        Effect::SetWebhooks { .. } => "module.webhooks",
         Effect::Configure { .. } => "settings.check",
         Effect::StartBindings { .. } => "bindings.start",
         Effect::StopBindings { .. } => "bindings.stop",
@@ -134,6 +137,7 @@ fn name(effect: &Effect) -> &'static str {
         | Effect::PersistDeletion { .. }
         | Effect::PersistSuspension { .. }
         | Effect::RemoveFinalizer { .. }
+        | Effect::Signal(_)
         | Effect::Cancel { .. }
         | Effect::WriteStatus(_) => "application.update",
     }

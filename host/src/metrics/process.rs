@@ -42,6 +42,7 @@ pub struct Process {
     reconcile_seconds: Histogram,
     active: Gauge,
     health_seconds: Family<Labels<1>, Histogram>,
+    module_tasks: Family<Labels<2>, Counter>,
     requests: Family<Labels<2>, Counter>,
     request_seconds: Family<Labels<1>, Histogram>,
 }
@@ -55,6 +56,7 @@ impl Default for Process {
             reconcile_seconds: Histogram::new(RECONCILE_SECONDS),
             active: Gauge::default(),
             health_seconds: Family::new_with_constructor(|| Histogram::new(HEALTH_SECONDS)),
+            module_tasks: Family::default(),
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(|| Histogram::new(REQUEST_SECONDS)),
         };
@@ -69,6 +71,11 @@ impl Default for Process {
         registry.register("rest_client_request_duration_seconds", help, all.request_seconds.clone());
         let help = "Duration of health checks by their result, waiting included";
         registry.register("barbless_health_check_duration_seconds", help, all.health_seconds.clone());
+        registry.register(
+            "barbless_module_tasks",
+            "Attempts at tasks of the queues of modules",
+            all.module_tasks.clone(),
+        );
         let controller = registry
             .sub_registry_with_prefix("controller_runtime")
             .sub_registry_with_label(("controller".into(), "application".into()));
@@ -93,6 +100,11 @@ impl Process {
         read: impl Fn() -> Option<f64> + Send + Sync + 'static,
     ) {
         locked(&self.registry).register_collector(Box::new(Read { name, help, labels, read: Box::new(read) }));
+    }
+
+    pub(crate) fn module_task(&self, task: &str, succeeded: bool) {
+        let result = if succeeded { "success" } else { "error" };
+        self.module_tasks.get_or_create(&[("task", task.to_owned()), ("result", result.to_owned())]).inc();
     }
 
     /// The same client, whose requests are counted and timed; within a trace each is a span.

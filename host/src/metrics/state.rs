@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use barbless_domain::converge::Scheduler;
 use barbless_domain::metrics::Value;
 use barbless_domain::pipeline::App;
 use barbless_domain::queue::Queue;
@@ -23,6 +24,7 @@ const LENGTH: Gauge =
     ("barbless_queue_length", "Tasks that wait or are under way in a lifecycle queue or a hook queue");
 const FAILURES: Gauge =
     ("barbless_queue_failures", "Failures in a row of the task of a queue that has failed most often");
+const PAUSED: Gauge = ("barbless_marketplace_paused", "1 while applications wait for modules");
 
 /// The series of all applications; those of one gauge have to be written together.
 #[derive(Default)]
@@ -55,6 +57,13 @@ impl Gauges {
         self.queue(&[application, ("queue", name)], app.lifecycle());
         for (queue, tasks) in app.hook_queues() {
             self.queue(&[application, ("queue", &format!("{name}/{queue}"))], tasks);
+        }
+    }
+
+    pub(super) fn read_scheduler(&mut self, scheduler: &Scheduler, paused: bool) {
+        self.add(PAUSED, &[], paused.into());
+        for (name, queue) in scheduler.queues() {
+            self.queue(&[("queue", &name.to_string())], queue);
         }
     }
 

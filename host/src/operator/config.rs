@@ -1,14 +1,17 @@
 //! What the arguments of the operator mean.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use barbless_domain::converge::Policy;
 use barbless_domain::election::Timing;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Backoff;
 
 use crate::cli;
 use crate::health::Assessor;
+use crate::modules::Modules;
 use crate::report::{Exit, Report};
 
 /// What an operator is started with.
@@ -32,6 +35,8 @@ pub struct Config {
     pub file: Option<PathBuf>,
     /// Folders of packages.
     pub packages: Vec<PathBuf>,
+    /// Its modules and global hooks.
+    pub modules: Option<Arc<Modules>>,
     /// Where bundles, compiled components and run records are kept.
     pub data_dir: Option<PathBuf>,
     /// Where probes and metrics are served.
@@ -50,7 +55,7 @@ impl Config {
     /// The meaning of the arguments, for a client of this namespace.
     ///
     /// # Errors
-    /// If a folder of packages is not there, or a health check cannot be loaded.
+    /// If a folder of packages is not there, or a module or a health check cannot be loaded.
     pub fn new(args: &cli::Operator, default_namespace: &str) -> Result<Self, Report> {
         if let Some(folder) = args.packages.iter().find(|folder| !folder.is_dir()) {
             return Err(Report::new("PackageNotFound", "there is no such folder")
@@ -60,8 +65,10 @@ impl Config {
         }
         let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;
         let process = format!("{process:016x}");
+        let namespace = args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned());
         Ok(Self {
-            namespace: args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned()),
+            modules: args.modules.as_deref().map(|dir| modules(dir, args, &namespace)).transpose()?,
+            namespace,
             identity: args.identity.clone().unwrap_or_else(|| format!("barbless-{process}")),
             process,
             lease_annotations: BTreeMap::new(),
@@ -82,4 +89,17 @@ impl Config {
             run_records_bytes: usize::from(args.run_records_mib) << 20,
         })
     }
+}
+
+fn modules(dir: &Path, args: &cli::Operator, own_namespace: &str) -> Result<Arc<Modules>, Report> {
+    let namespace = args.modules_namespace.clone().unwrap_or_else(|| format!("{own_namespace}-modules"));
+    if namespace == own_namespace {
+        return Err(Report::new("BadModulesNamespace", "a Pod of a module could run as the operator there")
+            .at(format!("--modules-namespace {namespace}"))
+            .hint("give modules a namespace of their own")
+            .exit(Exit::Usage));
+    }
+    let folder = crate::bundle::platform::read(dir, &args.bundle, args.edition.as_deref())?;
+    let backoff = Backoff { first: args.module_retry_first, cap: args.module_retry_max };
+    Modules::new(dir, folder, &namespace, Policy { backoff, ..Policy::default() }).map(Arc::new)
 }

@@ -3,14 +3,17 @@
 //! The one lock is held for changes of maps only. What is seen goes to the supervisor of its application through a slot
 //! in which the newest wins, so the watch waits for no application.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
 use barbless_domain::configuration::Configuration;
+use barbless_domain::converge::Provided;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::{Platform, parse_version};
 use futures::StreamExt as _;
+use futures::future::{OptionFuture, join};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -18,6 +21,7 @@ use tokio_util::task::TaskTracker;
 use super::Shared;
 use super::supervisor::{STARTING, Supervisor};
 use crate::driver::Handle;
+use crate::modules;
 
 /// What is known under one name.
 #[derive(Debug, Clone)]
@@ -45,6 +49,8 @@ impl Sighting {
 pub struct Fleet {
     namespaces: Mutex<BTreeMap<String, Namespace>>,
     configuration: watch::Sender<Configuration>,
+    /// What modules add to the platform of the configuration; changed under the lock.
+    provided: watch::Sender<Provided>,
     /// Cancelled when the first list is complete.
     synced: CancellationToken,
     /// Cancelled when this process begins to lead.
@@ -85,8 +91,16 @@ impl Namespace {
 
 impl Fleet {
     pub(super) fn new(configuration: Configuration) -> Self {
-        let (namespaces, synced, leading, fresh, arrivals) = Default::default();
-        Self { namespaces, configuration: watch::Sender::new(configuration), synced, leading, fresh, arrivals }
+        let (namespaces, provided, synced, leading, fresh, arrivals) = Default::default();
+        Self {
+            namespaces,
+            configuration: watch::Sender::new(configuration),
+            provided,
+            synced,
+            leading,
+            fresh,
+            arrivals,
+        }
     }
 
     /// The loop of an application; only the leader has any.
@@ -118,7 +132,7 @@ impl Fleet {
     pub fn platform_for(&self, id: &ApplicationId) -> Platform {
         match self.locked().get(id.namespace()) {
             Some(namespace) => namespace.platform.borrow().clone(),
-            None => self.configuration.borrow().platform.clone(),
+            None => self.platform(),
         }
     }
 
@@ -133,11 +147,28 @@ impl Fleet {
         let mut configuration = self.configuration.borrow().clone();
         change(&mut configuration);
         if configuration != *self.configuration.borrow() {
-            namespaces.values().for_each(|namespace| namespace.refresh(&configuration.platform));
             self.configuration.send_replace(configuration);
+            self.refresh(namespaces.values());
             drop(namespaces);
             tracing::info!("the platform or the grants changed");
         }
+    }
+
+    pub(crate) fn provide(&self, provided: Provided) {
+        let namespaces = self.locked();
+        if *self.provided.borrow() != provided {
+            self.provided.send_replace(provided);
+            self.refresh(namespaces.values());
+        }
+    }
+
+    fn platform(&self) -> Platform {
+        self.provided.borrow().onto(&self.configuration.borrow().platform)
+    }
+
+    fn refresh<'a>(&self, namespaces: impl Iterator<Item = &'a Namespace>) {
+        let base = LazyCell::new(|| self.platform());
+        namespaces.for_each(|namespace| namespace.refresh(&base));
     }
 
     pub(super) fn is_synced(&self) -> bool {
@@ -177,8 +208,7 @@ impl Fleet {
                 forget_if_gone(&mut namespaces, &key);
             }
         }
-        let base = &self.configuration.borrow().platform;
-        changed.iter().filter_map(|name| namespaces.get(name)).for_each(|namespace| namespace.refresh(base));
+        self.refresh(changed.iter().filter_map(|name| namespaces.get(name)));
     }
 
     fn keys(&self) -> Vec<Key> {
@@ -206,7 +236,8 @@ fn forget_if_gone(namespaces: &mut BTreeMap<String, Namespace>, (namespace, name
 /// Keeps the fleet up to date. Never ends.
 pub(super) async fn watch_applications(shared: Arc<Shared>) {
     let fleet = &shared.fleet;
-    fleet.leading.run_until_cancelled(follow(&shared, &fleet.synced)).await;
+    let installed = OptionFuture::from(shared.modules().map(|modules| modules::stand_by(&shared, modules)));
+    fleet.leading.run_until_cancelled(join(follow(&shared, &fleet.synced), installed)).await;
     // The watch of a standby may be behind, and a provider that it has not seen would suspend its dependents.
     follow(&shared, &fleet.fresh).await;
 }
@@ -241,7 +272,7 @@ async fn follow(shared: &Shared, listed: &CancellationToken) {
     }
 }
 
-/// Gives each application a supervisor until it is told to stop; ends when they have.
+/// Runs modules and applications until it is told to stop; ends when they have.
 pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
     fleet.leading.cancel();
@@ -250,7 +281,19 @@ pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
         super::surroundings::refresh_version(shared, &mut 0).await;
     }))
     .await;
-    shared.services.runs.retire_all_but(&fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect());
+    let mut known: BTreeSet<String> = fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect();
+    known.extend(shared.modules().into_iter().flat_map(modules::Modules::ids).map(ToString::to_string));
+    shared.services.runs.retire_all_but(&known);
+    let modules = OptionFuture::from(shared.modules().map(|modules| modules::lead(shared, modules, stop)));
+    join(modules, supervise(shared, stop)).await;
+}
+
+/// Gives each application a supervisor, once it is known what the modules provide.
+async fn supervise(shared: &Arc<Shared>, stop: &CancellationToken) {
+    let fleet = &shared.fleet;
+    if let Some(modules) = shared.modules() {
+        stop.run_until_cancelled(modules.paused().wait_for(Option::is_some)).await;
+    }
     let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
     while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {
         for (namespace, Namespace { platform, members }) in fleet.locked().iter_mut() {

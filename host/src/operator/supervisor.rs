@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Error, SeenApplication};
+use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::ApplicationId;
@@ -16,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::Shared;
 use super::fleet::Sighting;
 use crate::driver::instance::Grants;
-use crate::driver::{self, Handle, Instance, Services};
+use crate::driver::{self, Handle, Instance};
 
 /// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
 pub(super) const STARTING: usize = 16;
@@ -100,16 +101,13 @@ impl Supervisor {
     }
 
     fn start(&self, seen: &SeenApplication, trust: Trust, turn: Turn) -> Handle {
-        let mut services = Services { platform: self.platform.clone(), ..Services::clone(&self.shared.services) };
-        if let Some(account) = &trust.service_account {
-            services.cluster = services.cluster.as_service_account(seen.id.namespace(), account);
-        }
+        let services = self.shared.services.of(&seen.id, &trust, self.platform.clone());
         let spec = &seen.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
         instance.uid = Some(seen.uid.clone());
         instance.intervals = self.shared.config.intervals;
-        let handle = driver::start(Arc::new(services), instance);
+        let handle = driver::start(services, instance);
         let starting = handle.clone();
         tokio::spawn(async move {
             let rests =
@@ -130,12 +128,19 @@ impl Supervisor {
         let spec = &known.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let mut registry = bundles.registry(known.id.namespace());
+        let mut paused = self.shared.modules().map_or_else(|| watch::channel(None).1, |modules| modules.paused());
+        let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
+        handle.send(pause(&mut paused)).await;
         handle.send(Event::Observed(known.desired.clone())).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
             tokio::select! {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
+                Ok(()) = paused.changed() => {
+                    handle.send(pause(&mut paused)).await;
+                    continue;
+                }
                 Ok(()) = catalogue.changed() => {
                     handle.send(Event::CatalogueChanged).await;
                     // New credentials must reach the pull secrets that templates make of them.
@@ -193,7 +198,7 @@ impl Turn {
 fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
     let spec = &seen.application.spec;
     configuration.trust(
-        spec.package_repository_name.as_deref().unwrap_or("local"),
+        spec.package_repository_name.as_deref().unwrap_or(LOCAL),
         &spec.package_name,
         seen.id.namespace(),
     )

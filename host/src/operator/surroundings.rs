@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, Error, crd};
+use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
 use barbless_domain::configuration::Configuration;
-use barbless_domain::identity::Gvk;
 use barbless_domain::requirement::Platform;
 
 use super::{Config, Shared};
@@ -32,24 +31,26 @@ pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
     };
     configuration.platform.kubernetes_version = served(cluster).await?.kubernetes_version;
     if config.install_crds {
-        cluster.establish_crds().await.map_err(|error| Report::new(error.reason(), error.chain()))?;
+        cluster.establish_crds().await?;
     }
-    let applications =
-        Gvk { group: crd::GROUP.to_owned(), version: crd::VERSION.to_owned(), kind: "Application".to_owned() };
-    match cluster.resolve(&applications).await {
-        Ok(_) => Ok(configuration),
-        Err(error @ Error::KindNotServed { .. }) => Err(Report::new(error.reason(), error.chain())
-            .hint("run `barbless crds | kubectl apply --server-side -f -`, or give --install-crds")
-            .exit(Exit::NotFound)),
-        Err(error) => Err(Report::new(error.reason(), error.chain())),
+    let of_modules = config.modules.iter().flat_map(|_| [MODULE, MODULE_CONFIG]);
+    for kind in Vec::from_iter(of_modules.chain(["Application"])) {
+        cluster.resolve(&crd::gvk(kind)).await.map_err(|error| match error {
+            Error::KindNotServed { .. } => Report::from(error)
+                .hint("run `barbless crds | kubectl apply --server-side -f -`, or give --install-crds")
+                .exit(Exit::NotFound),
+            error => error.into(),
+        })?;
     }
+    Ok(configuration)
 }
 
 /// What the cluster says of itself.
 async fn served(cluster: &Cluster) -> Result<Platform, Report> {
-    let text = cluster.version().await.map_err(|error| {
-        Report::new(error.reason(), error.chain()).hint("does `kubectl version` work with this kubeconfig?")
-    })?;
+    let text = cluster
+        .version()
+        .await
+        .map_err(|error| Report::from(error).hint("does `kubectl version` work with this kubeconfig?"))?;
     let version = Platform::parse_server_version(&text).map_err(|bad| Report::new("BadServerVersion", bad.why))?;
     Ok(Platform { kubernetes_version: Some(version), ..Platform::default() })
 }

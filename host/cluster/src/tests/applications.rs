@@ -44,7 +44,6 @@ async fn definitions_are_established_and_can_be_applied_again() {
     let (_devcluster, cluster) = with_application().await;
     cluster.establish_crds().await.expect("established");
     let crds = crate::crds();
-    assert_eq!(crds.len(), 4);
     let names: Vec<&str> = crds.iter().filter_map(|crd| crd["metadata"]["name"].as_str()).collect();
     assert_eq!(
         names,
@@ -53,6 +52,8 @@ async fn definitions_are_established_and_can_be_applied_again() {
             "applicationpackages.deckhouse.io",
             "applicationpackageversions.deckhouse.io",
             "packagerepositories.deckhouse.io",
+            "modules.deckhouse.io",
+            "moduleconfigs.deckhouse.io",
         ]
     );
     let columns = crds[0]["spec"]["versions"][0]["additionalPrinterColumns"].as_array().expect("columns");

@@ -16,11 +16,23 @@ use crate::requirement::Platform;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Verdict {
     Enabled,
-    /// Its enabled component could not be asked about this platform. Nothing is installed or removed on a guess: its
+    /// Its enabled component could not be asked, or not about these settings. Nothing is installed or removed on a guess: its
     /// run begins with the same question.
-    Unconfirmed(Arc<Platform>),
+    Unconfirmed,
     /// Why.
     Disabled(Vec<String>),
+    /// Why its enabled component says no.
+    Declined(Vec<String>),
+}
+
+impl Verdict {
+    /// Why it is not enabled; nothing if it is.
+    pub(super) fn against(&self) -> Option<&Vec<String>> {
+        match self {
+            Self::Enabled | Self::Unconfirmed => None,
+            Self::Disabled(reasons) | Self::Declined(reasons) => Some(reasons),
+        }
+    }
 }
 
 /// A decision that is being made, one module after the other.
@@ -35,7 +47,12 @@ pub(super) struct Decision {
 
 impl Decision {
     /// `switch` is `spec.enabled` of the ModuleConfig.
-    pub(super) fn new(graph: &Graph, base: &Platform, values: &Arc<Value>, switch: impl Fn(ModuleId) -> Option<bool>) -> Self {
+    pub(super) fn new(
+        graph: &Graph,
+        base: &Platform,
+        values: &Arc<Value>,
+        switch: impl Fn(ModuleId) -> Option<bool>,
+    ) -> Self {
         let mut platform = Provided { values: Arc::clone(values), ..Provided::default() }.onto(base);
         let (mut unwanted, mut required) = (Vec::new(), Vec::new());
         for (id, module) in graph.iter().rev() {
@@ -82,7 +99,7 @@ impl Decision {
         let mut unmet = module.requirements.unmet(&self.platform);
         if !unmet.is_empty() {
             let mut confirmed = Platform::clone(&self.platform);
-            for ((_, other), _) in graph.iter().zip(&self.verdicts).filter(|(_, it)| matches!(it, Verdict::Unconfirmed(_))) {
+            for ((_, other), _) in graph.iter().zip(&self.verdicts).filter(|(_, it)| **it == Verdict::Unconfirmed) {
                 confirmed.modules.remove(&other.name);
             }
             let either_way = module.requirements.unmet(&confirmed);
@@ -95,10 +112,10 @@ impl Decision {
     pub(super) fn answered(&mut self, graph: &Graph, objections: Option<Vec<String>>) {
         let verdict = match objections {
             Some(reasons) if reasons.is_empty() => Verdict::Enabled,
-            Some(reasons) => Verdict::Disabled(reasons),
-            None => Verdict::Unconfirmed(Arc::clone(&self.platform)),
+            Some(reasons) => Verdict::Declined(reasons),
+            None => Verdict::Unconfirmed,
         };
-        if let Some(module) = graph.get(self.subject()).filter(|_| !matches!(verdict, Verdict::Disabled(_))) {
+        if let Some(module) = graph.get(self.subject()).filter(|_| verdict.against().is_none()) {
             Arc::make_mut(&mut self.platform).modules.insert(module.name.clone(), module.version.clone());
         }
         self.verdicts.push(verdict);

@@ -50,9 +50,12 @@ impl Graph {
         modules.sort_by(|a, b| (Tier::of(a), a.weight, &a.name).cmp(&(Tier::of(b), b.weight, &b.name)));
         let index: BTreeMap<&str, usize> = modules.iter().map(|it| it.name.as_str()).zip(0..).collect();
         let known = |it: &ModuleRequirement| index.get(it.name.as_str()).copied();
-        let members = |groups: &[ModuleGroup]| groups.iter().flat_map(|it| &it.modules).filter_map(known).collect::<Vec<_>>();
+        let members =
+            |groups: &[ModuleGroup]| groups.iter().flat_map(|it| &it.modules).filter_map(known).collect::<Vec<_>>();
         let requirements = || modules.iter().map(|it| &it.requirements.modules);
-        let mut edges = Edges(requirements().map(|it| it.mandatory.iter().chain(&it.conditional).filter_map(known).collect()).collect());
+        let mut edges = Edges(
+            requirements().map(|it| it.mandatory.iter().chain(&it.conditional).filter_map(known).collect()).collect(),
+        );
         let named = |cycle: Vec<usize>| Cycle(cycle.into_iter().map(|it| modules[it].name.clone()).collect());
         edges.sorted(0..modules.len()).map_err(named)?;
         // From the last one on: of two that exclude each other, the later one gives way.

@@ -2,7 +2,6 @@
 
 use serde::Serialize;
 
-use super::decision::Verdict;
 use super::{Phase, QueueId, Scheduler, Task};
 use crate::module::Module;
 use crate::pipeline::inspect::{QueueView, TaskView};
@@ -25,21 +24,28 @@ pub struct ModuleView {
 
 impl Scheduler {
     /// `main` and the parallel queues.
+    pub fn queues(&self) -> impl Iterator<Item = (QueueId, &Queue<Task>)> {
+        (0..).map(QueueId).zip(&self.queues)
+    }
+
+    /// The same as documents.
     #[must_use]
     pub fn queue_views(&self, now: Time) -> Vec<QueueView> {
-        let view = |(index, queue): (usize, &Queue<Task>)| QueueView {
-            name: QueueId(index).to_string(),
+        let view = |(id, queue): (QueueId, &Queue<Task>)| QueueView {
+            name: id.to_string(),
             length: queue.len(),
             tasks: queue.iter().map(|entry| self.task_view(entry, now)).collect(),
         };
-        self.queues.iter().enumerate().map(view).collect()
+        self.queues().map(view).collect()
     }
 
     fn task_view(&self, entry: &Entry<Task>, now: Time) -> TaskView {
         let (name, detail) = entry.task.describe(&self.graph);
         let view = TaskView { detail, ..TaskView::of(entry, name, now) };
         match &entry.task {
-            Task::GlobalHookRun(stage, hook) => TaskView { hook: Some(hook.clone()), detail: stage.as_str().to_owned(), ..view },
+            Task::GlobalHookRun(stage, hook) => {
+                TaskView { hook: Some(hook.clone()), detail: stage.as_str().to_owned(), ..view }
+            }
             // It shows what it is waiting for.
             Task::ParallelModuleRun(_) if entry.running.is_some() => {
                 let error = self.queues[1..].iter().flat_map(Queue::iter).find_map(|run| run.failure.clone());
@@ -56,9 +62,9 @@ impl Scheduler {
         let all = || self.graph.iter().zip(&self.modules);
         let current_tier = self.modules.iter().filter(|it| it.due).map(|it| it.tier).min();
         let views = all().map(|((id, module), standing)| {
-            let (state, reasons) = match &standing.verdict {
+            let (state, reasons) = match standing.verdict.against() {
                 _ if self.platform.is_none() => ("Undecided", Vec::new()),
-                Verdict::Disabled(reasons) => (if standing.present { "Disabling" } else { "Disabled" }, reasons.clone()),
+                Some(reasons) => (if standing.present { "Disabling" } else { "Disabled" }, reasons.clone()),
                 _ if standing.queued => ("Queued", Vec::new()),
                 _ if standing.due => ("Waiting", Vec::new()),
                 _ => ("Active", Vec::new()),

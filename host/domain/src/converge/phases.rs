@@ -89,7 +89,9 @@ impl Scheduler {
                 self.enter(Phase::WaitBeforeAll, self.global_hook_runs(Stage::BeforeAll));
                 self.main_mut().retain_waiting(|task| !task.is_next_converge());
             }
-            Phase::WaitBeforeAll => self.give_turn(QueueId::MAIN, Order::Run(self.platform.clone().unwrap_or_default())),
+            Phase::WaitBeforeAll => {
+                self.give_turn(QueueId::MAIN, Order::Run(self.platform.clone().unwrap_or_default()))
+            }
             Phase::DecideEnabled => match self.decision.advance(&self.graph) {
                 Some(_) => self.give_turn(QueueId::MAIN, Order::CheckEnabled(Arc::clone(&self.decision.platform))),
                 None => {
@@ -122,11 +124,11 @@ impl Scheduler {
 
     /// Puts the decision into force, for all modules at once.
     fn decided(&mut self) {
-        let (Decision { platform, verdicts, .. }, graph) = (std::mem::take(&mut self.decision), Arc::clone(&self.graph));
+        let (Decision { platform, verdicts, .. }, graph) =
+            (std::mem::take(&mut self.decision), Arc::clone(&self.graph));
         for ((id, module), verdict) in graph.iter().zip(verdicts) {
             if verdict != self.modules[id.0].verdict {
-                let reasons = if let Verdict::Disabled(reasons) = &verdict { reasons.clone() } else { Vec::new() };
-                self.tell(id, Event::Requirements(reasons));
+                self.tell(id, Event::Requirements(verdict.against().cloned().unwrap_or_default()));
             }
             let needs = graph.needs(id).iter().map(|need| &self.modules[need.0]).filter(|need| need.is_enabled());
             let tier = needs.map(|need| need.tier).fold(Tier::of(module), Tier::max);
@@ -164,8 +166,10 @@ impl Scheduler {
     fn finish(&mut self) {
         let unsettled = self.repeats >= limits::CONVERGE_REPEATS && self.basis.as_ref() != Some(&self.values);
         let why = unsettled.then(|| {
-            let message = format!("afterAll hooks changed the global values in {} converges in a row", self.repeats + 1);
-            Failure::new("ConvergeLoop", message).hint("modules do not see the last change: let the hooks set the same values for the same cluster")
+            let message =
+                format!("afterAll hooks changed the global values in {} converges in a row", self.repeats + 1);
+            Failure::new("ConvergeLoop", message)
+                .hint("modules do not see the last change: let the hooks set the same values for the same cluster")
         });
         self.tell(ModuleId::GLOBAL, Event::Unsettled(why));
         if !std::mem::replace(&mut self.discovered, true) {

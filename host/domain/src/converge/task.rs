@@ -67,7 +67,7 @@ pub enum Reason {
     GlobalValuesChanged,
     /// An afterAll hook did.
     AfterAllValuesChanged,
-    /// An enabled component that could not be asked before says no.
+    /// An enabled component has answered outside of a decision, and that changes it.
     EnabledChanged,
 }
 

@@ -134,7 +134,11 @@ impl Scheduler {
     fn next_order(&mut self, id: ModuleId) -> Order {
         let module = &mut self.modules[id.0];
         match &module.verdict {
-            Verdict::Unconfirmed(platform) => Order::CheckEnabled(Arc::clone(platform)),
+            Verdict::Unconfirmed => {
+                let mut before = self.platform.clone().unwrap_or_default();
+                Arc::make_mut(&mut before).modules.retain(|name, _| self.graph.id(name).is_none_or(|other| other < id));
+                Order::CheckEnabled(before)
+            }
             _ if !module.ensured => Order::EnsureCrds,
             _ => {
                 module.present = true;
@@ -209,7 +213,7 @@ impl Scheduler {
             Answer::Requirements(reasons) if reasons.is_empty() => {
                 module.verdict = Verdict::Enabled;
                 // Those that exclude it were given the benefit of the doubt.
-                if self.has_unmet_requirements() {
+                if module.due && self.has_unmet_requirements() {
                     self.request_converge(Reason::EnabledChanged);
                 }
             }

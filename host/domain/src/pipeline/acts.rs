@@ -4,7 +4,7 @@ use super::App;
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::effect::{Cause, Effect};
-use crate::event::Failure;
+use crate::event::{Desired, Failure};
 use crate::hook::{Stage, Trigger};
 use crate::limits;
 use crate::queue::{Ticket, Time};
@@ -100,6 +100,9 @@ impl App {
             Task::Switch(at) => self.switch_act(*at),
             Task::Requirements => Act::effect(Effect::CheckRequirements { ticket: self.ticket() }),
             Task::Configure => {
+                if let Some(failure) = self.desired.as_ref().and_then(Desired::without_settings) {
+                    return Act::Fail(failure.clone());
+                }
                 let settings = self.desired.as_ref().map(|desired| desired.settings.clone()).unwrap_or_default();
                 Act::effect(Effect::Configure { ticket: self.ticket(), settings })
             }

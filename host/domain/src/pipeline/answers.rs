@@ -80,7 +80,9 @@ impl App {
                 self.enqueue_synchronization(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
             }
-            (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => self.become_task(task.past_hook()),
+            (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => {
+                self.become_task(task.past_hook())
+            }
             (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
             (Task::Rollback(RollbackAt::Pin), Answer::Revision(revision)) => {
                 self.rollback = Some(revision);

@@ -102,7 +102,8 @@ impl App {
 
     /// One dirty flag for each hook and kind of trigger: what waits already takes the new changes along.
     fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
-        let on_failure = if self.id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) };
+        let on_failure =
+            if self.id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) };
         let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks, on_failure));
         for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == task.hook) {
             match (&mut entry.task.trigger, &task.trigger) {

@@ -65,7 +65,9 @@ impl App {
         let phases: &[EnableAt] = match &self.id {
             // Each of its onStartup hooks is a task of the scheduler.
             id if id.is_global() => &[EnableAt::Webhooks],
-            id if id.is_module() => &[EnableAt::Startup(0), EnableAt::Bindings, EnableAt::Schedules, EnableAt::Webhooks],
+            id if id.is_module() => {
+                &[EnableAt::Startup(0), EnableAt::Bindings, EnableAt::Schedules, EnableAt::Webhooks]
+            }
             _ => &[EnableAt::Bindings],
         };
         for phase in phases {

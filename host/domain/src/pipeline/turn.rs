@@ -86,6 +86,14 @@ impl App {
         self.turns.current = Some((turn, Progress::Loading));
     }
 
+    /// The scheduler says why the module is disabled, or that it is not. What follows from that comes as a turn.
+    pub(super) fn decided(&mut self, reasons: Vec<String>) {
+        if !reasons.is_empty() {
+            self.turns.platform = None;
+        }
+        *self.unmet = Some(reasons);
+    }
+
     /// Whether the head of the lifecycle queue has to wait for modules or, in a module, for its turn.
     pub(crate) fn is_held(&self) -> bool {
         match (self.lifecycle.head().map(|head| &head.task), &self.turns.current) {
@@ -205,7 +213,8 @@ impl App {
             self.push(Task::Disable(DisableAt::Bindings), now);
         }
         self.begin_reconciliation(now);
-        if let Some(revision) = self.desired.as_ref().and_then(|it| it.rollback_to).filter(|_| self.rollback.is_none()) {
+        if let Some(revision) = self.desired.as_ref().and_then(|it| it.rollback_to).filter(|_| self.rollback.is_none())
+        {
             self.begin_rollback(revision, now, out);
         }
     }
@@ -222,7 +231,9 @@ impl App {
     }
 
     pub(super) fn prelude_answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
-        let Some((turn, _)) = self.turns.current.clone().filter(|(_, it)| *it == Progress::Prelude(ticket)) else { return };
+        let Some((turn, _)) = self.turns.current.clone().filter(|(_, it)| *it == Progress::Prelude(ticket)) else {
+            return;
+        };
         let reason = if turn.order == Order::EnsureCrds { "EnsureCRDsFailed" } else { "EnabledCheckFailed" };
         let failure = failure_of(&answer);
         self.facts.converged(reason, failure.as_ref());

@@ -83,7 +83,9 @@ impl Facts {
 
     /// Objects are being applied, or a hook is in trouble.
     pub(crate) fn has_news(&self) -> bool {
-        [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. })) || !self.failing_hooks.is_empty() || !self.degraded.is_empty()
+        [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. }))
+            || !self.failing_hooks.is_empty()
+            || !self.degraded.is_empty()
     }
 
     /// The objects are as rendered, and the first word on their health is still to come.
@@ -174,4 +176,3 @@ impl Facts {
         }
     }
 }
-

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::effect::Effect;
-use crate::event::{Answer, Desired, Event, Released, Rendered};
+use crate::event::{Answer, Desired, Event, Loaded, Recorded, Released, Rendered};
 use crate::fixtures::{at, desired, hook, released};
 use crate::hook::HookDeclaration;
 use crate::identity::ApplicationId;

@@ -1,0 +1,109 @@
+//! Modules and ModuleConfigs. The status of a Module is written like that of an Application.
+
+use barbless_domain::event::{Desired, Failure};
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::Propagation;
+use barbless_domain::request::Requests;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::application::{MANAGER, recorded};
+use crate::catalogue::conditions;
+use crate::crd::{self, ApplicationStatus, ModuleSpec};
+use crate::request::{Target, metadata};
+use crate::{Cluster, Error};
+
+/// The kind that shows a module.
+pub const MODULE: &str = "Module";
+/// The kind that configures one.
+pub const MODULE_CONFIG: &str = "ModuleConfig";
+
+/// A Module that was seen.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SeenModule {
+    /// Its name.
+    pub name: String,
+    /// Its uid, for Events.
+    pub uid: String,
+    /// The namespace of its release.
+    pub namespace: String,
+    /// Its requests and what its status says. Settings and maintenance are in the ModuleConfig.
+    pub desired: Desired,
+    /// The effective settings that were applied last.
+    pub applied: Option<Value>,
+}
+
+impl SeenModule {
+    /// Reads a Module; what cannot be read counts as absent.
+    #[must_use]
+    pub fn of(object: &Value) -> Self {
+        let text = |field| metadata(object, field).unwrap_or_default().to_owned();
+        let spec = ModuleSpec::deserialize(&object["spec"]).unwrap_or_default();
+        let status = ApplicationStatus::deserialize(&object["status"]).unwrap_or_default();
+        let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
+        let desired = Requests::of(&annotations).onto(Desired {
+            generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
+            version: spec.version,
+            recorded: recorded(&status),
+            ..Desired::default()
+        });
+        Self {
+            name: text("name"),
+            uid: text("uid"),
+            namespace: spec.namespace,
+            desired,
+            applied: status.last_applied_configuration,
+        }
+    }
+}
+
+pub(crate) fn reference(kind: &str, name: &str) -> ObjectRef {
+    ObjectRef { gvk: crd::gvk(kind), namespace: String::new(), name: name.to_owned() }
+}
+
+impl Cluster {
+    /// All Modules.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn modules(&self) -> Result<Vec<SeenModule>, Error> {
+        Ok(self.list(&crd::gvk(MODULE), None, "").await?.iter().map(SeenModule::of).collect())
+    }
+
+    /// Creates a Module, or gives it this spec.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn put_module(&self, name: &str, spec: &ModuleSpec) -> Result<SeenModule, Error> {
+        let object = json!(crd::Module::new(name, spec.clone()));
+        Ok(SeenModule::of(&self.apply_object(MANAGER, "", &object).await?))
+    }
+
+    /// Deletes a Module, if it is there.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn delete_module(&self, name: &str) -> Result<(), Error> {
+        let at = Target { resource: &self.resolve(&crd::gvk(MODULE)).await?, object: &reference(MODULE, name) };
+        self.delete_in(&at, Propagation::Background, None).await.map(drop)
+    }
+
+    /// Shows on a ModuleConfig the version of the schema in which it was accepted, or why it was not.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn report_module_config(
+        &self,
+        name: &str,
+        generation: i64,
+        verdict: Result<u32, &Failure>,
+    ) -> Result<(), Error> {
+        let mut conditions = conditions("Accepted", verdict.map(|_| ""));
+        conditions[0]["observedGeneration"] = generation.into();
+        let fields = json!({
+            "observedGeneration": generation, "version": verdict.map(|it| it.to_string()).unwrap_or_default(),
+            "message": conditions[0]["message"], "conditions": conditions,
+        });
+        self.set_status(&reference(MODULE_CONFIG, name), &fields).await
+    }
+}

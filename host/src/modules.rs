@@ -1,0 +1,101 @@
+//! The modules and global hooks of an operator.
+//!
+//! Each has the same loop as an application. `conductor` runs the [`Scheduler`] that gives them their turns, `configs` tells
+//! it what ModuleConfigs and Modules say. Both run in the leader only.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use barbless_domain::converge::{Graph, ModuleId, Policy, Scheduler};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::Package;
+use tokio::sync::watch;
+
+use crate::bundle::platform::Folder;
+use crate::driver::Handle;
+use crate::report::{Exit, Report};
+
+mod conductor;
+mod configs;
+mod objects;
+
+pub(crate) use conductor::lead;
+pub(crate) use objects::stand_by;
+
+/// The modules of an operator.
+#[derive(Debug)]
+pub struct Modules {
+    namespace: String,
+    policy: Policy,
+    graph: Arc<Graph>,
+    packages: BTreeMap<ModuleId, (ApplicationId, Arc<Package>)>,
+    /// Held for one step or one look.
+    running: Mutex<Option<Running>>,
+    /// Whether applications wait; nothing until they may begin for the first time.
+    paused: watch::Sender<Option<bool>>,
+}
+
+#[derive(Debug)]
+struct Running {
+    scheduler: Scheduler,
+    loops: BTreeMap<ModuleId, Handle>,
+}
+
+impl Modules {
+    /// The modules that were read from `dir`, with their releases in a namespace.
+    ///
+    /// # Errors
+    /// If they depend on each other in a cycle, or the name of the namespace is not valid.
+    pub fn new(dir: &Path, folder: Folder, namespace: &str, policy: Policy) -> Result<Self, Report> {
+        let (modules, packages): (Vec<_>, Vec<_>) = folder.modules.into_iter().unzip();
+        let graph = Graph::new(modules).map_err(|cycle| {
+            Report::of("DependencyCycle", &cycle)
+                .at(dir.display().to_string())
+                .hint("take one of these requirements out of its manifest")
+                .exit(Exit::Usage)
+        })?;
+        let mut by_id = BTreeMap::new();
+        for package in packages.into_iter().chain([folder.global]) {
+            let id = ApplicationId::module(namespace, &package.manifest.name).map_err(|bad| {
+                Report::of("BadName", &bad).hint("give another --modules-namespace").exit(Exit::Usage)
+            })?;
+            by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
+        }
+        let (running, paused) = Default::default();
+        Ok(Self { namespace: namespace.to_owned(), policy, graph: Arc::new(graph), packages: by_id, running, paused })
+    }
+
+    /// The namespace that all modules share.
+    #[must_use]
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    /// All modules in their order, and then `global`.
+    pub fn ids(&self) -> impl Iterator<Item = &ApplicationId> {
+        self.packages.values().map(|(id, _)| id)
+    }
+
+    /// The loop of a module, or of `global`; only the leader has any.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<Handle> {
+        self.running().as_ref()?.loops.get(&self.graph.id(name)?).cloned()
+    }
+
+    /// What this makes of the scheduler, if it runs. It should take but a moment.
+    pub fn scheduler<T>(&self, look: impl FnOnce(&Scheduler) -> T) -> Option<T> {
+        self.running().as_ref().map(|running| look(&running.scheduler))
+    }
+
+    /// Whether applications wait for modules; nothing until they may begin for the first time.
+    #[must_use]
+    pub fn paused(&self) -> watch::Receiver<Option<bool>> {
+        self.paused.subscribe()
+    }
+
+    fn running(&self) -> MutexGuard<'_, Option<Running>> {
+        // A panic in a step ends the process; until then the state may be looked at.
+        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,249 @@
+//! The loop of the scheduler: take an input, ask the domain, perform what it says. Nothing here decides.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use barbless_cluster::crd::ModuleSpec;
+use barbless_cluster::{Error, SeenModule};
+use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::converge::{Input, ModuleId, Output, Scheduler};
+use barbless_domain::event::Failure;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::PackageSource;
+use barbless_domain::pipeline::Intervals;
+use barbless_domain::requirement::Platform;
+use futures::future::{BoxFuture, join_all, select_all, try_join_all};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Modules, Running, configs};
+use crate::driver::instance::{Bundles, Grants};
+use crate::driver::{self, Handle, Instance, LoopClock, Services, cluster_failure};
+use crate::operator::Shared;
+
+/// Runs the modules until it is told to stop; ends when they have. They start anew, as in a new process, when a grant
+/// changes: no watch and no hook goes on with the old one.
+pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &CancellationToken) {
+    let mut failures = 0;
+    while let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules))).await {
+        match found {
+            Ok((seen, present)) => {
+                let (mut conductor, inbox) = Conductor::start(shared, modules, &seen, &present);
+                let why = stop.run_until_cancelled(Box::pin(conductor.run(&seen, inbox))).await;
+                conductor.loops.values().for_each(Handle::drain);
+                join_all(conductor.loops.values().map(Handle::ended)).await;
+                let Some(why) = why else { return };
+                tracing::info!(why, "the modules start anew");
+                failures = 0;
+            }
+            Err(error) => tracing::warn!(error = error.chain(), "the modules cannot start yet"),
+        }
+        failures += 1;
+        stop.run_until_cancelled(tokio::time::sleep(modules.policy.backoff.wait(failures, None))).await;
+    }
+}
+
+/// Writes the Modules. Gives them, and those of which something is in the cluster.
+async fn take_stock(
+    shared: &Shared,
+    modules: &Modules,
+) -> Result<(BTreeMap<ModuleId, SeenModule>, BTreeSet<ModuleId>), Error> {
+    let cluster = &shared.services.cluster;
+    cluster.ensure_namespace(&modules.namespace).await?;
+    let mut writes = Vec::new();
+    for (module, (id, package)) in &modules.packages {
+        let (weight, critical) = modules.graph.get(*module).map_or((0, true), |it| (it.weight.into(), it.critical));
+        let spec = ModuleSpec {
+            version: package.manifest.version.to_string(),
+            namespace: modules.namespace.clone(),
+            weight,
+            critical,
+        };
+        writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
+    }
+    let seen = BTreeMap::from_iter(try_join_all(writes).await?);
+    let releases = cluster.module_releases(&modules.namespace).await?;
+    let present = seen.iter().filter(|(_, it)| releases.contains(&it.name) || it.desired.recorded.has_begun());
+    let present = present.map(|(module, _)| *module).collect();
+    Ok((seen, present))
+}
+
+/// The bundle of a module is read once, with the folder.
+struct Bundle(Arc<PackageSource>);
+
+impl Bundles for Bundle {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(std::future::ready(Ok(PackageSource::clone(&self.0))))
+    }
+}
+
+struct Conductor<'a> {
+    shared: &'a Shared,
+    modules: &'a Modules,
+    /// What the loops were started with.
+    configuration: Configuration,
+    loops: BTreeMap<ModuleId, Handle>,
+    /// What modules see.
+    platform: watch::Sender<Platform>,
+    /// Needs no bound of its own: a module says at most two things a turn, and the global hooks one a run.
+    inputs: mpsc::UnboundedSender<Input>,
+    /// The discovery or the purge that is under way.
+    errand: Option<AbortOnDropHandle<()>>,
+    clock: LoopClock,
+}
+
+impl<'a> Conductor<'a> {
+    fn start(
+        shared: &'a Shared,
+        modules: &'a Modules,
+        seen: &BTreeMap<ModuleId, SeenModule>,
+        present: &BTreeSet<ModuleId>,
+    ) -> (Self, mpsc::UnboundedReceiver<Input>) {
+        let configuration = shared.fleet.configuration().borrow().clone();
+        let scheduler =
+            Scheduler::new(Arc::clone(&modules.graph), modules.policy, configuration.platform.clone(), present);
+        let ((inputs, inbox), platform) =
+            (mpsc::unbounded_channel(), watch::Sender::new(configuration.platform.clone()));
+        let mut conductor = Self {
+            shared,
+            modules,
+            configuration,
+            loops: BTreeMap::new(),
+            platform,
+            inputs,
+            errand: None,
+            clock: LoopClock::start(),
+        };
+        for (&module, (id, package)) in &modules.packages {
+            let (services, mut instance) = conductor.instance(id, Arc::clone(&package.source));
+            let inputs = conductor.inputs.clone();
+            instance.uid = seen.get(&module).map(|it| it.uid.clone());
+            instance.scheduler = Some(Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))));
+            conductor.loops.insert(module, driver::start(services, instance));
+        }
+        *modules.running() = Some(Running { scheduler, loops: conductor.loops.clone() });
+        (conductor, inbox)
+    }
+
+    fn instance(&self, id: &ApplicationId, source: Arc<PackageSource>) -> (Arc<Services>, Instance) {
+        let trust = self.configuration.trust_in_module(id.name());
+        let services = self.shared.services.of(id, &trust, self.platform.subscribe());
+        let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
+        let backoff = self.modules.policy.backoff;
+        instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
+        (services, instance)
+    }
+
+    fn trusts(&self, configuration: &Configuration) -> Vec<Trust> {
+        self.modules.ids().map(|id| configuration.trust_in_module(id.name())).collect()
+    }
+
+    /// Returns with the reason for which the modules have to start anew.
+    async fn run(
+        &mut self,
+        seen: &BTreeMap<ModuleId, SeenModule>,
+        mut inbox: mpsc::UnboundedReceiver<Input>,
+    ) -> &'static str {
+        let (changes, mut wishes) = mpsc::channel(1);
+        let following = Box::pin(configs::follow(self.shared, self.modules, seen, changes));
+        let ends: Vec<_> = self.loops.values().cloned().map(|it| Box::pin(async move { it.ended().await })).collect();
+        let mut configuration = self.shared.fleet.configuration();
+        configuration.mark_changed();
+        let conducting = async {
+            let mut input = Input::Configured(wishes.recv().await?);
+            loop {
+                if matches!(input, Input::Signal(ModuleId::GLOBAL, _))
+                    && let Some(values) = self.loops[&ModuleId::GLOBAL].values()
+                {
+                    self.step(Input::GlobalValues(values)).await;
+                }
+                self.step(input).await;
+                let pause = self.clock.until(self.modules.scheduler(Scheduler::wake).flatten());
+                input = tokio::select! {
+                    Some(input) = inbox.recv() => input,
+                    Some(changed) = wishes.recv() => Input::Configured(changed),
+                    Ok(()) = configuration.changed() => {
+                        let new = configuration.borrow_and_update().clone();
+                        if self.trusts(&new) != self.trusts(&self.configuration) {
+                            return Some("a grant changed");
+                        }
+                        Input::Platform(new.platform)
+                    }
+                    () = tokio::time::sleep(pause) => Input::Tick,
+                };
+            }
+        };
+        tokio::select! {
+            Some(why) = conducting => why,
+            () = following => "a Module was deleted",
+            _ = select_all(ends) => "a loop ended in a panic: this is a bug of the host",
+        }
+    }
+
+    async fn step(&mut self, input: Input) {
+        let now = self.clock.now();
+        let outputs = self.modules.running().as_mut().map(|it| it.scheduler.step(input, now)).unwrap_or_default();
+        for output in outputs {
+            match output {
+                Output::Tell(module, event) => self.loops[&module].send(*event).await,
+                Output::Discover(ticket) => {
+                    let discovery = discover(Arc::clone(&self.shared.services), self.modules.namespace.clone());
+                    self.send_on_errand(
+                        async move { Input::Discovered(ticket, discovery.await.map_err(cluster_failure)) },
+                    );
+                }
+                Output::Purge(ticket, name) => {
+                    // What has no name of a module is not ours.
+                    let id = ApplicationId::module(&self.modules.namespace, &name).ok();
+                    let purging = id
+                        .map(|id| self.instance(&id, Arc::default()))
+                        .map(|(services, instance)| Box::pin(purge(services, instance)));
+                    self.send_on_errand(async move { Input::Purged(ticket, try_join_all(purging).await.map(drop)) });
+                }
+                Output::Decided(platform) => drop(self.platform.send_replace(Platform::clone(&platform))),
+                Output::Provide(provided) => self.shared.fleet.provide(provided),
+                Output::Pause(paused) => drop(self.modules.paused.send_replace(Some(paused))),
+                Output::Ended(queue, task, failure) => {
+                    let (task, detail) = task.describe(&self.modules.graph);
+                    self.shared.services.metrics.process().module_task(task, failure.is_none());
+                    match failure {
+                        None => tracing::info!(%queue, task, detail, "task done"),
+                        Some(Failure { reason, message, .. }) => {
+                            tracing::warn!(%queue, task, detail, error.code = reason, error.message = message, "task failed");
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// One that the scheduler has abandoned ends here at the latest.
+    fn send_on_errand(&mut self, errand: impl Future<Output = Input> + Send + 'static) {
+        let inputs = self.inputs.clone();
+        self.errand = Some(AbortOnDropHandle::new(tokio::spawn(async move { drop(inputs.send(errand.await)) })));
+    }
+}
+
+impl Drop for Conductor<'_> {
+    fn drop(&mut self) {
+        self.loops.values().for_each(Handle::stop);
+        *self.modules.running() = None;
+        // Applications that have begun go on with the platform that they have.
+        self.modules.paused.send_modify(|paused| *paused = paused.and(Some(false)));
+    }
+}
+
+/// The names of all modules that have a release or a Module.
+async fn discover(services: Arc<Services>, namespace: String) -> Result<Vec<String>, Error> {
+    let mut names = BTreeSet::from_iter(services.cluster.module_releases(&namespace).await?);
+    names
+        .extend(services.cluster.modules().await?.into_iter().filter(|it| it.namespace == namespace).map(|it| it.name));
+    Ok(Vec::from_iter(names))
+}
+
+async fn purge(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
+    let name = instance.id.name().to_owned();
+    driver::purge_module(Arc::clone(&services), instance).await?;
+    services.cluster.delete_module(&name).await.map_err(cluster_failure)
+}

@@ -1,0 +1,261 @@
+//! Random platforms in random schedules, against the ordering rules written down as plainly as can be.
+//!
+//! While a platform converges, steps fail, modules are switched, settings change and hooks change values. [`Model`] checks
+//! each turn that the scheduler gives. Then the faults end but for one broken module, which must starve nobody; then that
+//! is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one schedule.
+
+use std::time::Duration;
+
+use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, QueueId, Task};
+use barbless_domain::effect::Signal;
+use barbless_domain::event::{Answer, Event};
+use barbless_domain::hook::Stage;
+use barbless_domain::module::Module;
+use barbless_domain::pipeline::{Order, Turn};
+use barbless_domain::queue::Time;
+use serde_json::json;
+
+use super::rig::{Rig, hook, module, requirement, watching};
+
+/// Not in the order of the alphabet: dependencies point to the left here.
+const NAMES: [&str; 6] = ["d", "a", "f", "b", "e", "c"];
+const FUNCTIONAL: u32 = u32::MAX;
+
+/// By the place of their names in [`NAMES`].
+pub(super) struct Model(Vec<Known>);
+
+#[derive(Default)]
+struct Known {
+    /// Of a critical module.
+    weight: Option<u32>,
+    /// With whether it is mandatory.
+    needs: Vec<(usize, bool)>,
+    in_bundle: bool,
+    lacks_crds: bool,
+    enabled: bool,
+    present: bool,
+    /// It has run since the last decision.
+    done: bool,
+    turn: Option<Turn>,
+    /// After a failure, until there is news.
+    rests_until: Time,
+}
+
+fn place(graph: &Graph, id: ModuleId) -> Option<usize> {
+    let name = graph.name(id);
+    NAMES.iter().position(|it| *it == name)
+}
+
+impl Model {
+    fn random(random: &mut fastrand::Rng) -> Self {
+        let known = (0..random.usize(1..=NAMES.len())).map(|own| Known {
+            weight: random.bool().then(|| random.u32(1..4)),
+            needs: (0..own)
+                .map(|other| (other, random.u8(..10)))
+                .filter(|(_, lot)| *lot < 3)
+                .map(|(other, lot)| (other, lot < 2))
+                .collect(),
+            in_bundle: random.u8(..5) > 0,
+            lacks_crds: random.u8(..4) == 0,
+            ..Known::default()
+        });
+        Self(known.collect())
+    }
+
+    fn modules(&self) -> Vec<Module> {
+        let modules = self.0.iter().zip(NAMES).map(|(known, name)| {
+            let mut module =
+                Module { in_bundle: known.in_bundle, has_crds: known.lacks_crds, ..module(name, known.weight, &[]) };
+            let requirements = &mut module.requirements.modules;
+            for (other, mandatory) in &known.needs {
+                let list = if *mandatory { &mut requirements.mandatory } else { &mut requirements.conditional };
+                list.push(requirement(NAMES[*other]));
+            }
+            module
+        });
+        modules.collect()
+    }
+
+    fn depends(&self, own: usize, other: usize) -> bool {
+        self.0[own].needs.iter().any(|(it, _)| *it == other)
+    }
+
+    fn tier(&self, own: usize) -> u32 {
+        let needs = self.0[own].needs.iter().filter(|(other, _)| self.0[*other].enabled);
+        needs.map(|(other, _)| self.tier(*other)).fold(self.0[own].weight.unwrap_or(FUNCTIONAL), u32::max)
+    }
+
+    /// A module that has to run before it, and has not.
+    fn awaited(&self, own: usize) -> Option<usize> {
+        let mut open = (0..self.0.len()).filter(|other| self.0[*other].enabled && !self.0[*other].done);
+        open.find(|other| self.depends(own, *other) || self.tier(*other) < self.tier(own))
+    }
+
+    fn is_wanted(&self, own: usize, rig: &mut Rig) -> bool {
+        let required =
+            (0..self.0.len()).any(|other| self.0[other].needs.contains(&(own, true)) && self.is_wanted(other, rig));
+        rig.member(NAMES[own]).wish.enabled.unwrap_or(required || self.0[own].in_bundle)
+    }
+
+    fn is_to_be_enabled(&self, own: usize, rig: &mut Rig) -> bool {
+        self.is_wanted(own, rig)
+            && rig.member(NAMES[own]).wish.desired.settings.get("off").is_none()
+            && self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, rig))
+    }
+
+    pub(super) fn input(&mut self, graph: &Graph, input: &Input) {
+        let Input::Signal(id, signal) = input else { return };
+        let Some(known) = place(graph, *id).map(|own| &mut self.0[own]) else { return };
+        let Signal::TurnEnded(ticket, answer) = signal else { return known.rests_until = Time(0) };
+        match known.turn.take_if(|turn| turn.ticket == *ticket).filter(|_| *answer == Answer::Done).map(|it| it.order) {
+            Some(Order::Run(_)) => known.done = true,
+            Some(Order::Delete) => known.present = false,
+            Some(Order::EnsureCrds) => known.lacks_crds = false,
+            _ => {}
+        }
+    }
+
+    pub(super) fn output(&mut self, graph: &Graph, output: &Output, now: Time) {
+        match output {
+            Output::Decided(platform) => {
+                for (known, name) in self.0.iter_mut().zip(NAMES) {
+                    (known.enabled, known.done) = (platform.modules.contains_key(name), false);
+                }
+            }
+            Output::Ended(queue, Task::ModuleRun(id), failure) => {
+                let own = place(graph, *id).unwrap();
+                assert!(*queue != QueueId::MAIN || self.tier(own) != FUNCTIONAL, "a functional module in main");
+                if failure.is_some() {
+                    self.0[own].rests_until = now.after(Duration::from_secs(5));
+                }
+            }
+            Output::Tell(id, event) => match (place(graph, *id), &**event) {
+                (Some(own), Event::Turn(Some(turn))) => self.turn(own, turn, now),
+                (Some(own), Event::Turn(None)) => self.0[own].turn = None,
+                (None, Event::Turn(Some(Turn { order: Order::Hook(stage, _), .. }))) => {
+                    for known in &mut self.0 {
+                        if *stage == Stage::AfterAll {
+                            assert!(known.done || !known.enabled, "afterAll before a module");
+                        } else {
+                            assert!(known.turn.is_none(), "a module beside {stage:?}");
+                            known.rests_until = Time(0);
+                        }
+                    }
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+
+    fn turn(&mut self, own: usize, turn: &Turn, now: Time) {
+        assert!(self.0[own].turn.replace(turn.clone()).is_none(), "two turns at once");
+        assert!(self.0[own].rests_until <= now, "no back-off");
+        let mut leaving = (0..self.0.len()).filter(|other| self.0[*other].present && !self.0[*other].enabled);
+        match turn.order {
+            Order::Run(_) => {
+                assert!(self.0[own].enabled && !self.0[own].lacks_crds, "it may not run");
+                assert!(self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.0[*other].enabled));
+                assert_eq!(self.awaited(own), None, "{own} runs too early");
+                assert_eq!(leaving.next(), None, "a run before a deletion");
+                self.0[own].present = true;
+            }
+            Order::Delete => {
+                assert!(!self.0[own].enabled, "an enabled module is deleted");
+                assert_eq!(leaving.find(|other| self.depends(*other, own)), None, "{own} goes before its dependant");
+            }
+            _ => {}
+        }
+    }
+}
+
+fn disturb(rig: &mut Rig, count: usize) {
+    let name = NAMES[..count].get(rig.random.usize(..=count)).unwrap_or(&"global");
+    let number = rig.random.u32(..);
+    match rig.random.u8(..8) {
+        0..3 => rig.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
+        3 => rig.wish(name, |it| it.desired.settings = json!({"number": number})),
+        4 => rig.wish(name, |it| it.desired.settings = json!({"off": number})),
+        5 => rig.member("global").changes_values = ("afterAll", 1),
+        6 => {
+            rig.member(name).changes_values = ("schedule", 1);
+            rig.schedule(name, "all");
+        }
+        _ => rig.jump(rig.now.after(Duration::from_secs(u64::from(number % 12)))),
+    }
+}
+
+fn schedule(seed: u64, loops: bool) {
+    use Stage::{AfterAll, AfterDeleteHelm, AfterHelm, BeforeAll, BeforeDeleteHelm, BeforeHelm, OnStartup};
+    let mut random = fastrand::Rng::with_seed(seed);
+    let model = Model::random(&mut random);
+    let count = model.0.len();
+    // Few queues, so that modules meet in them.
+    let mut rig =
+        Rig::with(model.modules(), Policy { parallel_queues: random.usize(1..4), ..Policy::default() }, loops);
+    let declare = if loops { watching } else { hook };
+    rig.member("global").hooks = vec![declare("all", &[OnStartup, BeforeAll, AfterAll])];
+    for name in NAMES[..count].iter().filter(|_| loops) {
+        rig.member(name).hooks =
+            vec![declare("all", &[OnStartup, BeforeHelm, AfterHelm, BeforeDeleteHelm, AfterDeleteHelm])];
+    }
+    let broken = random.usize(..count * 3);
+    if broken < count {
+        rig.member(NAMES[broken]).fails = Some("apply");
+    }
+    (rig.model, rig.random, rig.faults) = (Some(model), random.fork(), random.u32(..if loops { 4 } else { 15 }));
+    for _ in 0..random.usize(1..7) {
+        for _ in 0..random.usize(..if loops { 300 } else { 50 }) {
+            if !rig.advance() {
+                rig.jump(rig.now.after(Duration::from_secs(1)));
+            }
+        }
+        disturb(&mut rig, count);
+    }
+
+    rig.faults = 0;
+    rig.pass(70);
+    let model = rig.model.as_ref().unwrap();
+    for (own, known) in model.0.iter().enumerate() {
+        assert!(
+            !known.enabled || known.done || own == broken || model.awaited(own).is_some(),
+            "{own} starves: {:?}",
+            rig.queues()
+        );
+    }
+    assert!(!rig.paused, "applications starve");
+
+    rig.members.iter_mut().for_each(|(_, member)| member.fails = None);
+    rig.pass(70);
+    assert!(rig.scheduler.is_idle(), "deadlock: {:?}", rig.queues());
+    let model = rig.model.take().unwrap();
+    for (own, name) in NAMES[..count].iter().enumerate() {
+        let enabled = model.is_to_be_enabled(own, &mut rig);
+        let member = rig.member(name);
+        assert_eq!(member.released.as_ref(), enabled.then_some(&member.wish.desired.settings), "the release of {name}");
+        if let Some(app) = &member.app {
+            let state = if enabled { "Ready" } else { "Disabled" };
+            assert_eq!((app.status().summary.state.as_str(), app.is_listening()), (state, enabled), "{name}: {app:#?}");
+            assert!(!enabled || app.is_idle(), "{name}: {app:#?}");
+        }
+    }
+    let global = rig.member("global");
+    assert_eq!(global.released.as_ref(), Some(&global.wish.desired.settings));
+}
+
+fn schedules(count: u64, loops: bool) {
+    let chosen = std::env::var("BARBLESS_SCHEDULE").ok().map(|seed| seed.parse::<u64>().unwrap());
+    for seed in chosen.map_or(0..count, |seed| seed..seed + 1) {
+        assert!(std::panic::catch_unwind(|| schedule(seed, loops)).is_ok(), "BARBLESS_SCHEDULE={seed}");
+    }
+}
+
+#[test]
+fn the_scheduler_keeps_the_rules_in_100_000_schedules() {
+    schedules(100_000, false);
+}
+
+#[test]
+fn scheduler_and_loops_together_keep_them_in_3_000_schedules() {
+    schedules(3_000, true);
+}

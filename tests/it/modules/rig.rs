@@ -1,0 +1,373 @@
+//! The scheduler and the loops of the modules, wired as the host wires them, in a world that does as the test says.
+//!
+//! Messages between two parties keep their order; which party goes next is drawn from a seed. Time passes only when asked to.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, Scheduler, Wish};
+use barbless_domain::effect::{Cause, Effect, Signal};
+use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Rendered};
+use barbless_domain::hook::{Binding, HookDeclaration, Stage};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::module::Module;
+use barbless_domain::pipeline::{self, App, Intervals, Order};
+use barbless_domain::queue::Time;
+use barbless_domain::requirement::{ModuleRequirement, Platform, Requirements};
+use serde_json::{Value, json};
+
+use super::model::Model;
+
+/// A module of the bundle, critical if it has a weight.
+pub(super) fn module(name: &str, weight: Option<u32>, needs: &[&str]) -> Module {
+    let mut requirements = Requirements::default();
+    requirements.modules.mandatory = needs.iter().copied().map(requirement).collect();
+    let (name, version, critical) = (name.to_owned(), "1.0.0".parse().unwrap(), weight.is_some());
+    Module {
+        name,
+        version,
+        weight: weight.unwrap_or(900),
+        critical,
+        requirements,
+        available: true,
+        in_bundle: true,
+        has_crds: false,
+    }
+}
+
+pub(super) fn requirement(name: &str) -> ModuleRequirement {
+    ModuleRequirement { name: name.to_owned(), constraint: None }
+}
+
+pub(super) fn hook(name: &str, stages: &[Stage]) -> HookDeclaration {
+    let bindings = stages.iter().map(|&stage| Binding::Lifecycle { stage, order: 1 }).collect();
+    HookDeclaration {
+        name: name.to_owned(),
+        bindings,
+        queue: "main".to_owned(),
+        allow_failure: false,
+        rate_limit: None,
+    }
+}
+
+/// The same with a kubernetes binding that is waited for.
+pub(super) fn watching(name: &str, stages: &[Stage]) -> HookDeclaration {
+    let binding = json!({"kubernetes": {
+        "name": "pods", "apiVersion": "v1", "kind": "Pod", "filter": "whole", "executeOnEvents": ["Added"],
+        "executeOnSynchronization": true, "waitForSynchronization": true,
+    }});
+    let mut hook = hook(name, stages);
+    hook.bindings.push(serde_json::from_value(binding).unwrap());
+    hook
+}
+
+/// One module, or the global hooks. Its steps are named by a word such as `apply`, or by the trigger of a hook.
+#[derive(Default)]
+pub(super) struct Member {
+    /// Without a loop it answers each turn at once, which is a hundred times faster.
+    pub(super) app: Option<App>,
+    pub(super) hooks: Vec<HookDeclaration>,
+    pub(super) fails: Option<&'static str>,
+    /// Until it is cancelled.
+    pub(super) hangs: Option<&'static str>,
+    /// A trigger whose runs change the values, and how many of them.
+    pub(super) changes_values: (&'static str, u32),
+    pub(super) wish: Wish,
+    /// The settings of its release.
+    pub(super) released: Option<Value>,
+    /// Its enabled component says no to the setting `off`.
+    observed: Value,
+    configured: Value,
+    inbox: VecDeque<Event>,
+    flying: Vec<Effect>,
+}
+
+pub(super) struct Rig {
+    pub(super) graph: Arc<Graph>,
+    pub(super) scheduler: Scheduler,
+    pub(super) members: Vec<(ModuleId, Member)>,
+    pub(super) random: fastrand::Rng,
+    /// Of a hundred steps, so many fail.
+    pub(super) faults: u32,
+    pub(super) paused: bool,
+    pub(super) now: Time,
+    /// Steps of loops that began, as `module step`.
+    pub(super) steps: Vec<String>,
+    /// Sees all that the scheduler says, in place of [`Self::tasks`].
+    pub(super) model: Option<Model>,
+    /// Attempts that ended, as `queue Task detail`, with ` failed` if they did.
+    pub(super) tasks: Vec<String>,
+    global_values: Arc<Value>,
+    inputs: VecDeque<Input>,
+}
+
+impl Rig {
+    pub(super) fn new(modules: Vec<Module>) -> Self {
+        Self::with(modules, Policy::default(), true)
+    }
+
+    pub(super) fn with(modules: Vec<Module>, policy: Policy, loops: bool) -> Self {
+        let graph = Arc::new(Graph::new(modules).unwrap());
+        let intervals = Intervals { lifecycle: policy.backoff, hooks: policy.backoff, ..Intervals::default() };
+        let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(|id| {
+            let app = loops
+                .then(|| App::with_intervals(ApplicationId::module("modules", graph.name(id)).unwrap(), intervals));
+            let desired =
+                Desired { generation: 1, version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
+            (id, Member { app, wish: Wish { enabled: None, desired }, ..Member::default() })
+        });
+        let members: Vec<_> = members.collect();
+        Self {
+            scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeSet::new()),
+            inputs: [Input::Configured(members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into(),
+            graph,
+            members,
+            random: fastrand::Rng::with_seed(1),
+            faults: 0,
+            paused: true,
+            now: Time(1_000_000),
+            steps: Vec::new(),
+            model: None,
+            tasks: Vec::new(),
+            global_values: Arc::new(json!({"changes": 0})),
+        }
+    }
+
+    pub(super) fn member(&mut self, name: &str) -> &mut Member {
+        self.member_of(self.graph.id(name).unwrap())
+    }
+
+    fn member_of(&mut self, id: ModuleId) -> &mut Member {
+        &mut self.members.iter_mut().find(|(it, _)| *it == id).unwrap().1
+    }
+
+    pub(super) fn app(&mut self, name: &str) -> &App {
+        self.member(name).app.as_ref().unwrap()
+    }
+
+    /// Changes its ModuleConfig.
+    pub(super) fn wish(&mut self, name: &str, change: impl FnOnce(&mut Wish)) {
+        change(&mut self.member(name).wish);
+        let wish = (self.graph.id(name).unwrap(), self.member(name).wish.clone());
+        self.input(Input::Configured(vec![wish]));
+    }
+
+    pub(super) fn input(&mut self, input: Input) {
+        self.inputs.push_back(input);
+    }
+
+    pub(super) fn tell(&mut self, name: &str, event: Event) {
+        self.member(name).inbox.push_back(event);
+    }
+
+    pub(super) fn schedule(&mut self, name: &str, hook: &str) {
+        self.tell(name, Event::ScheduleDue { hook: hook.to_owned(), schedule: "often".to_owned() });
+    }
+
+    /// The queues of the scheduler that have tasks, each as `Task detail`.
+    pub(super) fn queues(&self) -> BTreeMap<String, Vec<String>> {
+        let queues = self.scheduler.queue_views(self.now).into_iter().filter(|queue| queue.length > 0);
+        queues
+            .map(|queue| {
+                (
+                    queue.name,
+                    queue.tasks.iter().map(|it| format!("{} {}", it.name, it.detail).trim().to_owned()).collect(),
+                )
+            })
+            .collect()
+    }
+
+    /// Goes on until all wait.
+    pub(super) fn settle(&mut self) {
+        assert!((0..100_000).any(|_| !self.advance()), "it spins: {:?}", self.queues());
+    }
+
+    /// Lets time pass, and wakes only those who asked for it.
+    pub(super) fn pass(&mut self, seconds: u64) {
+        let end = self.now.after(Duration::from_secs(seconds));
+        for _ in 0..10_000 {
+            self.settle();
+            let loops = self.members.iter().filter_map(|(_, it)| it.app.as_ref()?.wake());
+            match loops.chain(self.scheduler.wake()).min().filter(|at| *at <= end) {
+                Some(at) => self.jump(at.max(self.now)),
+                None => return self.now = end,
+            }
+        }
+        panic!("somebody is woken for nothing: {:?}", self.queues());
+    }
+
+    pub(super) fn jump(&mut self, now: Time) {
+        self.now = now;
+        self.inputs.extend(self.scheduler.wake().filter(|at| *at <= now).map(|_| Input::Tick));
+        for (_, member) in &mut self.members {
+            member.inbox.extend(member.app.as_ref().and_then(App::wake).filter(|at| *at <= now).map(|_| Event::Tick));
+        }
+    }
+
+    /// Delivers one message or ends one step; says whether there was any.
+    pub(super) fn advance(&mut self) -> bool {
+        let parties = self.members.len() + 1;
+        let first = self.random.usize(..parties);
+        (first..first + parties).any(|party| match (party % parties).checked_sub(1) {
+            None => self.inputs.pop_front().map(|input| self.conduct(input)).is_some(),
+            Some(index) => self.work(index),
+        })
+    }
+
+    fn conduct(&mut self, input: Input) {
+        if matches!(input, Input::Signal(ModuleId::GLOBAL, _)) {
+            self.conduct(Input::GlobalValues(Arc::clone(&self.global_values)));
+        }
+        if let Some(model) = &mut self.model {
+            model.input(&self.graph, &input);
+        }
+        for output in self.scheduler.step(input, self.now) {
+            if let Some(model) = &mut self.model {
+                model.output(&self.graph, &output, self.now);
+            }
+            match output {
+                Output::Tell(id, event) => self.member_of(id).inbox.push_back(*event),
+                Output::Discover(ticket) => {
+                    self.input(Input::Discovered(ticket, Ok(vec!["global".to_owned(), "old".to_owned()])))
+                }
+                Output::Purge(ticket, _) => self.input(Input::Purged(ticket, Ok(()))),
+                Output::Pause(paused) => self.paused = paused,
+                Output::Ended(queue, task, failure) if self.model.is_none() => {
+                    let (name, detail) = task.describe(&self.graph);
+                    self.tasks
+                        .push(format!("{queue} {name} {detail}").trim().to_owned() + failure.map_or("", |_| " failed"));
+                }
+                Output::Ended(..) | Output::Decided(_) | Output::Provide(_) => {}
+            }
+        }
+    }
+
+    fn work(&mut self, index: usize) -> bool {
+        let (id, member) = &mut self.members[index];
+        let Some(event) = member.inbox.pop_front() else { return self.end_a_step(index) };
+        let before = if let Event::Observed(it) = &event {
+            std::mem::replace(&mut member.observed, it.settings.clone())
+        } else {
+            Value::Null
+        };
+        let Some(app) = member.app.take() else {
+            let (id, changed) = (*id, !before.is_null() && before != member.observed);
+            let signal = match event {
+                Event::Turn(Some(turn)) => Signal::TurnEnded(turn.ticket, self.obey(index, &turn.order)),
+                Event::ScheduleDue { .. }
+                    if self.answer(index, "schedule") == Answer::HookRan { values_changed: true } =>
+                {
+                    Signal::TurnWanted(Cause::HookValuesChanged)
+                }
+                _ if changed => Signal::TurnWanted(Cause::SettingsChanged),
+                _ => return true,
+            };
+            self.input(Input::Signal(id, signal));
+            return true;
+        };
+        let (app, effects) = pipeline::step(app, event, self.now);
+        member.app = Some(app);
+        for effect in effects {
+            self.steps.extend(step_of(&effect).map(|step| format!("{} {step}", self.graph.name(*id))));
+            match effect {
+                Effect::Signal(signal) => self.inputs.push_back(Input::Signal(*id, signal)),
+                Effect::Cancel { ticket, .. } => {
+                    let stopped = member.flying.extract_if(.., |it| it.ticket() == Some(ticket));
+                    member.inbox.extend(stopped.map(|_| Event::Answered(ticket, Answer::Cancelled)));
+                }
+                Effect::WriteStatus(_) => {}
+                effect => member.flying.push(effect),
+            }
+        }
+        true
+    }
+
+    /// A whole turn of a member without a loop.
+    fn obey(&mut self, index: usize, order: &Order) -> Answer {
+        let member = &mut self.members[index].1;
+        member.configured = member.observed.clone();
+        let step = match order {
+            Order::Load => "load",
+            Order::CheckEnabled(_) => "enabled",
+            Order::Run(_) => "apply",
+            Order::Delete => "uninstall",
+            Order::Hook(stage, _) => stage.as_str(),
+            Order::EnsureCrds | Order::Schedules | Order::Watches | Order::Synchronization => "other",
+        };
+        self.answer(index, step)
+    }
+
+    fn end_a_step(&mut self, index: usize) -> bool {
+        let member = &mut self.members[index].1;
+        let Some(place) = member.flying.iter().position(|it| member.hangs.is_none() || step_of(it) != member.hangs)
+        else {
+            return false;
+        };
+        let effect = member.flying.remove(place);
+        let answer = match (self.answer(index, step_of(&effect).unwrap_or("other")), &effect) {
+            (failed @ Answer::Failed(_), _) => failed,
+            (_, Effect::Render { .. }) => {
+                Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 })
+            }
+            (_, Effect::PersistSuspension { step, .. }) => Answer::Persisted(*step),
+            (_, Effect::SetWebhooks { registered, .. }) => Answer::Registered(*registered),
+            (_, Effect::CheckDrift { .. }) => Answer::Missing(self.members[index].1.released.is_none().into()),
+            (done, Effect::Configure { settings, .. }) => {
+                self.members[index].1.configured = settings.clone();
+                done
+            }
+            (answer, _) => answer,
+        };
+        self.members[index].1.inbox.push_back(Event::Answered(effect.ticket().unwrap(), answer));
+        true
+    }
+
+    fn answer(&mut self, index: usize, step: &str) -> Answer {
+        let (id, member) = &mut self.members[index];
+        if member.fails == Some(step) || self.random.u32(..100) < self.faults {
+            return Answer::Failed(Failure::new("AsAsked", step));
+        }
+        match step {
+            "load" => {
+                return Answer::Loaded(Loaded {
+                    version: "1.0.0".to_owned(),
+                    hooks: member.hooks.clone(),
+                    release: false,
+                    installed: None,
+                });
+            }
+            "enabled" => {
+                return Answer::Requirements(member.observed.get("off").map(Value::to_string).into_iter().collect());
+            }
+            "apply" => member.released = Some(member.configured.clone()),
+            "uninstall" => member.released = None,
+            _ if step == member.changes_values.0 && member.changes_values.1 > 0 => {
+                member.changes_values.1 -= 1;
+                if *id == ModuleId::GLOBAL {
+                    self.global_values =
+                        Arc::new(json!({"changes": self.global_values["changes"].as_u64().unwrap() + 1}));
+                }
+                return Answer::HookRan { values_changed: true };
+            }
+            _ => {}
+        }
+        Answer::Done
+    }
+}
+
+fn step_of(effect: &Effect) -> Option<&'static str> {
+    Some(match effect {
+        Effect::Load { .. } => "load",
+        Effect::CheckEnabled { .. } => "enabled",
+        Effect::EnsureCrds { .. } => "crds",
+        Effect::StartBindings { .. } => "watches",
+        Effect::SetWebhooks { .. } => "webhooks",
+        Effect::RunHook { trigger, .. } => trigger.as_str(),
+        Effect::Apply { .. } => "apply",
+        Effect::CheckDrift { .. } => "drift",
+        Effect::Uninstall { .. } => "uninstall",
+        Effect::Cancel { .. } => "cancel",
+        _ => return None,
+    })
+}
