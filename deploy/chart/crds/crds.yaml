@@ -813,3 +813,375 @@ spec:
     storage: true
     subresources:
       status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/name: barbless
+    heritage: deckhouse
+  name: modules.deckhouse.io
+spec:
+  group: deckhouse.io
+  names:
+    kind: Module
+    plural: modules
+    singular: module
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.weight
+      name: Weight
+      type: integer
+    - jsonPath: .spec.critical
+      name: Critical
+      type: boolean
+    - jsonPath: .spec.version
+      name: Version
+      type: string
+    - jsonPath: .status.summary.state
+      name: State
+      type: string
+    - jsonPath: .status.summary.message
+      name: Message
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Auto-generated derived type for ModuleSpec via `CustomResource`
+        properties:
+          spec:
+            description: >-
+              A module that the operator has. The operator writes this; users write a
+              ModuleConfig.
+            properties:
+              critical:
+                description: It runs before all others.
+                type: boolean
+              namespace:
+                description: The namespace of its release.
+                type: string
+              version:
+                description: Version of its package.
+                type: string
+              weight:
+                description: Critical modules of lower weight run first.
+                format: int64
+                type: integer
+            required:
+            - critical
+            - namespace
+            - version
+            - weight
+            type: object
+          status:
+            description: What has become of an application.
+            nullable: true
+            properties:
+              conditions:
+                description: In detail.
+                items:
+                  description: One condition, as `metav1.Condition`.
+                  properties:
+                    lastTransitionTime:
+                      default: ""
+                      description: When the status changed last, RFC 3339.
+                      type: string
+                    message:
+                      default: ""
+                      description: For users.
+                      type: string
+                    observedGeneration:
+                      description: Generation that it is about.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      default: ""
+                      description: Stable reason.
+                      type: string
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                    type:
+                      description: Which.
+                      type: string
+                  required:
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              currentVersion:
+                description: What is applied.
+                nullable: true
+                properties:
+                  channel:
+                    description: Channel.
+                    type: string
+                  version:
+                    default: ""
+                    description: Version.
+                    type: string
+                type: object
+              deletionStep:
+                description: How far a deletion has come; another process goes on there.
+                nullable: true
+                type: string
+              health:
+                description: "Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
+                properties:
+                  counts:
+                    additionalProperties:
+                      minimum: 0.0
+                      type: integer
+                    type: object
+                  message:
+                    type: string
+                  resources:
+                    items:
+                      properties:
+                        check:
+                          type: string
+                        message:
+                          type: string
+                        resource:
+                          type: string
+                        status:
+                          type: string
+                      type: object
+                    type: array
+                  status:
+                    type: string
+                type: object
+              lastAppliedConfiguration:
+                description: The effective settings of what is applied.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
+              observedGeneration:
+                description: Generation of the object that this is about.
+                format: int64
+                nullable: true
+                type: integer
+              recentRuns:
+                description: The last runs of hooks when the status changed last, the oldest first.
+                items:
+                  description: One run of a hook.
+                  properties:
+                    binding:
+                      description: Why it ran.
+                      type: string
+                    hook:
+                      description: The hook.
+                      type: string
+                    id:
+                      description: Its number, for `barbless runs` and `barbless logs`.
+                      format: int64
+                      type: integer
+                    result:
+                      description: "`Succeeded`, or the reason of its failure."
+                      type: string
+                    startTime:
+                      description: When it began, RFC 3339.
+                      type: string
+                  required:
+                  - binding
+                  - hook
+                  - id
+                  - result
+                  - startTime
+                  type: object
+                type: array
+              summary:
+                description: In words.
+                nullable: true
+                properties:
+                  message:
+                    default: ""
+                    description: Why.
+                    type: string
+                  state:
+                    default: ""
+                    description: One of Pending, Failed, Updating, Ready, Degraded, Suspended, Deleting.
+                    type: string
+                  tip:
+                    default: ""
+                    description: What to do.
+                    type: string
+                type: object
+              suspensionStep:
+                description: How far a suspension has come that has not ended; another process goes on there.
+                nullable: true
+                type: string
+              tracking:
+                description: How the last apply, rollback or removal goes on, or ended.
+                properties:
+                  completed:
+                    minimum: 0.0
+                    type: integer
+                  remaining:
+                    minimum: 0.0
+                    type: integer
+                  report:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
+              urls:
+                description: Where users find it.
+                items:
+                  description: An address of an application.
+                  properties:
+                    description:
+                      default: ""
+                      description: What is there.
+                      type: string
+                    url:
+                      description: The address.
+                      type: string
+                  required:
+                  - url
+                  type: object
+                type: array
+            type: object
+        required:
+        - spec
+        title: Module
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/name: barbless
+    heritage: deckhouse
+  name: moduleconfigs.deckhouse.io
+spec:
+  group: deckhouse.io
+  names:
+    kind: ModuleConfig
+    plural: moduleconfigs
+    shortNames:
+    - mc
+    singular: moduleconfig
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.enabled
+      name: Enabled
+      type: boolean
+    - jsonPath: .status.version
+      name: Version
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.message
+      name: Message
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Auto-generated derived type for ModuleConfigSpec via `CustomResource`
+        properties:
+          spec:
+            description: >-
+              What a user wants of the module of the same name, or of the global values if
+              the name is `global`.
+            properties:
+              enabled:
+                description: Whether the module runs; the platform decides if absent.
+                nullable: true
+                type: boolean
+              maintenance:
+                description: A kind of maintenance.
+                enum:
+                - NoResourceReconciliation
+                nullable: true
+                type: string
+              settings:
+                description: Settings of the module.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              version:
+                description: Version of the schema that the settings are written in; the latest if absent.
+                format: int32
+                maximum: 1000000.0
+                minimum: 1.0
+                nullable: true
+                type: integer
+            type: object
+          status:
+            description: Whether a ModuleConfig was accepted. What became of the module is in its Module.
+            nullable: true
+            properties:
+              conditions:
+                description: The condition `Accepted`.
+                items:
+                  description: One condition, as `metav1.Condition`.
+                  properties:
+                    lastTransitionTime:
+                      default: ""
+                      description: When the status changed last, RFC 3339.
+                      type: string
+                    message:
+                      default: ""
+                      description: For users.
+                      type: string
+                    observedGeneration:
+                      description: Generation that it is about.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      default: ""
+                      description: Stable reason.
+                      type: string
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                    type:
+                      description: Which.
+                      type: string
+                  required:
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              message:
+                description: Why it is refused.
+                type: string
+              observedGeneration:
+                description: Generation of the object that this is about.
+                format: int64
+                nullable: true
+                type: integer
+              version:
+                description: Version of the schema that the settings were converted to.
+                type: string
+            type: object
+        required:
+        - spec
+        title: ModuleConfig
+        type: object
+        x-kubernetes-validations:
+        - message: "global hooks always run: the ModuleConfig 'global' has only settings and their version"
+          rule: >-
+            self.metadata.name != 'global' || !(has(self.spec.enabled) ||
+            has(self.spec.maintenance))
+    served: true
+    storage: true
+    subresources:
+      status: {}
