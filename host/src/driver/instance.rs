@@ -13,7 +13,7 @@ use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::ApplicationId;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::pipeline::{DeletionStep, Intervals};
 use barbless_domain::queue::Time;
@@ -174,6 +174,8 @@ pub(super) struct Data {
     pub(super) applied: Option<Computed>,
     pub(super) snapshots: BTreeMap<String, BTreeMap<String, SnapshotStore>>,
     pub(super) planned: Option<Arc<Planned>>,
+    /// The objects of the last revision that have to be in the cluster, if this process knows them.
+    pub(super) lasting: Option<Arc<[ObjectRef]>>,
     /// Seed of random functions until the release has it.
     pub(super) seed: Option<Seed>,
 }

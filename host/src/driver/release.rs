@@ -13,7 +13,7 @@ use barbless_domain::package::{Package, PackageType};
 use barbless_domain::queue::Time;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
-    self, Plan, PlanInput, Readiness, ReleaseAction, ReleaseStatus, RemovalInput, conflict, history,
+    self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseStatus, RemovalInput, conflict, history,
 };
 use barbless_domain::requirement::Platform;
 use barbless_domain::values::{self, Patches};
@@ -110,9 +110,7 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     let plan = plan(context, &package.grant, input).await?;
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {
-            let lasting = previous.into_iter().filter(|item| !item.transient);
-            let targets: Vec<ObjectRef> = lasting.map(|item| item.target).collect();
-            cluster.missing(&context.instance.id, &targets).await.map_err(cluster_failure)?
+            cluster.missing(&context.instance.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
@@ -148,6 +146,7 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
             .as_ref()
             .map(|it| (Arc::clone(&it.settings), endpoints(planned.plan.objects().map(|it| &it.object))));
     }
+    data.lasting = planned.last.as_ref().map(|last| lasting(last.inventory()));
     data.planned = Some(Arc::new(planned));
     Ok(rendered)
 }
@@ -525,10 +524,12 @@ async fn deploy(
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
     let settings = Arc::new(revision.settings.clone());
+    context.instance.data().lasting = None;
     let result = context.services.cluster.deploy(&context.instance.id, revision, &options).await;
     drop(options);
     told.await;
     result?;
+    context.instance.data().lasting = Some(lasting(plan.inventory()));
     context.instance.data().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
     health::watch(context, &plan.digest, &plan.objects);
     context.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
@@ -610,14 +611,22 @@ fn readiness_of(object: &Value) -> Readiness {
     }
 }
 
+/// The objects of an inventory that do not go by themselves.
+fn lasting(inventory: Vec<InventoryItem>) -> Arc<[ObjectRef]> {
+    inventory.into_iter().filter(|item| !item.transient).map(|item| item.target).collect()
+}
+
 /// How many objects of the release are not in the cluster.
 pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
     let cluster = &context.services.cluster;
-    let Some(record) = cluster.latest_release(&context.instance.id).await.map_err(cluster_failure)? else {
-        return Ok(0);
+    let known = context.instance.data().lasting.clone();
+    let targets = match known {
+        Some(targets) => targets,
+        None => {
+            let record = cluster.latest_release(&context.instance.id).await.map_err(cluster_failure)?;
+            lasting(record.map(|record| record.inventory()).unwrap_or_default())
+        }
     };
-    let lasting = record.inventory().into_iter().filter(|item| !item.transient);
-    let targets: Vec<ObjectRef> = lasting.map(|item| item.target).collect();
     let missing = cluster.missing(&context.instance.id, &targets).await.map_err(cluster_failure)?;
     Ok(u32::try_from(missing.len()).unwrap_or(u32::MAX))
 }
@@ -634,6 +643,7 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
     health::stop(context);
+    context.instance.data().lasting = None;
     let mut hooks = record.hooks();
     if context.instance.id.is_module() && !skip_hooks {
         // The record is a Secret that others may have written, and the hooks of a module can be anywhere.
