@@ -7,6 +7,7 @@
 mod life;
 mod model;
 mod queues;
+mod reach;
 mod rig;
 
 use barbless_cluster::crd;

@@ -450,10 +450,12 @@ impl Work<'_> {
             Error::KindNotServed { .. } => bad("its kind is not served".to_owned()),
             error => error.into(),
         })?;
-        if resource.scope != self.resource.scope {
+        // Modules have objects of the cluster, and what they make for one goes with it.
+        let is_above = resource.scope == Scope::Cluster && self.application.is_module();
+        if resource.scope != self.resource.scope && !is_above {
             return Err(bad("an owner must be in the same namespace".to_owned()));
         }
-        let namespace = self.operation.target.namespace.clone();
+        let namespace = if is_above { String::new() } else { self.operation.target.namespace.clone() };
         let reference = ObjectRef { gvk, namespace, name: text("name").to_owned() };
         let found = self.cluster.get_in(&Target { resource: &resource, object: &reference }).await?;
         let Some(found) = found else { return Err(bad("it does not exist in this namespace".to_owned())) };

@@ -26,6 +26,7 @@ mod failures;
 mod faults;
 mod inventories;
 mod lost;
+mod modules;
 mod operations;
 mod preview;
 mod reads;
@@ -160,7 +161,18 @@ pub(crate) async fn plan_with(
     definitions: Vec<Value>,
     previous: &[InventoryItem],
 ) -> Plan {
-    let application = app();
+    plan_as(&app(), cluster, action, objects, definitions, previous).await
+}
+
+/// The same for any application or module.
+async fn plan_as(
+    application: &ApplicationId,
+    cluster: &Cluster,
+    action: ReleaseAction,
+    objects: Vec<Value>,
+    definitions: Vec<Value>,
+    previous: &[InventoryItem],
+) -> Plan {
     let mut scopes = std::collections::BTreeMap::new();
     for object in objects.iter().chain(&definitions) {
         let kind = ObjectRef::of(object).expect("an object").gvk;
@@ -170,7 +182,7 @@ pub(crate) async fn plan_with(
     }
     let from = |source: &'static str| move |object| Rendered { object, source: source.to_owned() };
     let input = PlanInput {
-        application: &application,
+        application,
         package: "site",
         action,
         rendered: objects.into_iter().map(from("templates/all.yaml")).collect(),

@@ -428,6 +428,14 @@ pub fn allows_rendered(
     {
         return deny("Credentials", &what, "the Secret asks for a token of a ServiceAccount", "use a projected volume");
     }
+    if application.is_module() && object["type"] == "bootstrap.kubernetes.io/token" {
+        return deny(
+            "Credentials",
+            &what,
+            "the Secret would be a credential of the cluster",
+            "take it out of the templates",
+        );
+    }
     if object::refers_to_record(application, object) {
         return deny("HostObject", &what, "the object refers to a release record", "use a Secret of the module");
     }

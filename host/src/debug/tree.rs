@@ -66,14 +66,6 @@ pub(super) struct Container {
 
 pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     let mut notes = Vec::new();
-    let mut workloads = Vec::new();
-    for (group, kind) in WORKLOADS {
-        let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
-        match cluster.list(&gvk, Some(id.namespace()), "").await {
-            Ok(objects) => workloads.extend(objects),
-            Err(error) => notes.push(error.chain()),
-        }
-    }
     let history = cluster.release_history(id).await.unwrap_or_else(|error| {
         notes.push(format!("only workloads are shown, since the release cannot be read: {}", error.chain()));
         Vec::new()
@@ -87,6 +79,7 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     let is_own = |live: &Value| {
         live["metadata"]["namespace"] == id.namespace()
             || live["metadata"]["annotations"][APPLICATION_ANNOTATION] == id.to_string().as_str()
+            || (id.is_module() && live["metadata"]["labels"][INSTANCE_LABEL] == id.label())
     };
     let (mut roots, mut missing) = (Vec::new(), Vec::new());
     while let Some((live, item)) = reads.next().await {
@@ -94,6 +87,19 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
             Ok(Some(live)) if is_own(&live) => roots.push(live),
             Ok(_) | Err(Error::KindNotServed { .. }) => missing.extend((!item.transient).then_some(item.target)),
             Err(error) => notes.push(error.chain()),
+        }
+    }
+    let mut namespaces = std::collections::BTreeSet::from([id.namespace().to_owned()]);
+    let of_roots = roots.iter().filter_map(|root| root["metadata"]["namespace"].as_str());
+    namespaces.extend(of_roots.filter(|namespace| id.may_enter(namespace)).map(str::to_owned));
+    let mut workloads = Vec::new();
+    for namespace in &namespaces {
+        for (group, kind) in WORKLOADS {
+            let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
+            match cluster.list(&gvk, Some(namespace), "").await {
+                Ok(objects) => workloads.extend(objects),
+                Err(error) => notes.push(error.chain()),
+            }
         }
     }
     // Helm hooks, and what hooks of the package have made.

@@ -14,7 +14,7 @@ use crate::request::Target;
 use crate::{Cluster, HookPhase, NewRevision, helm_marks};
 
 /// A revision in the form that Helm 4 writes, with what only Helm needs.
-fn of_helm(revision: u32, status: &str) -> Value {
+pub(super) fn of_helm(revision: u32, status: &str) -> Value {
     json!({
         "name": "web", "namespace": "demo", "version": revision, "apply_method": "ssa", "future": {"of": ["helm"]},
         "info": {
@@ -35,7 +35,7 @@ fn of_helm(revision: u32, status: &str) -> Value {
     })
 }
 
-fn holder(kind: &str, release: &Value, packed: bool) -> Value {
+pub(super) fn holder(kind: &str, release: &Value, packed: bool) -> Value {
     let json = release.to_string();
     let bytes = if packed {
         let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());

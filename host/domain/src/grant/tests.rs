@@ -7,6 +7,8 @@ use super::*;
 use crate::identity::ObjectRef;
 use crate::operation::{Propagation, Subresource};
 
+mod modules;
+
 fn app() -> ApplicationId {
     ApplicationId::new("demo", "web").unwrap()
 }

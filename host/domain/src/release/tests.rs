@@ -479,3 +479,35 @@ fn status_words_are_those_of_helm() {
         assert_eq!(serde_json::to_value(status).expect("serialisable"), json!(word));
     }
 }
+
+fn definition_of(plural: &str, group: &str, kind: &str) -> Value {
+    let mut definition = object("apiextensions.k8s.io/v1", "CustomResourceDefinition", &format!("{plural}.{group}"));
+    definition["spec"] = json!({"group": group, "scope": "Namespaced", "names": {"kind": kind}});
+    definition
+}
+
+#[test]
+fn a_definition_does_not_change_the_scope_of_a_kind_that_is_served() {
+    let lie = definition_of("lies", "rbac.authorization.k8s.io", "ClusterRole");
+    let refused = plan_of(vec![lie, object("rbac.authorization.k8s.io/v1", "ClusterRole", "x")], &[]);
+    assert_eq!(refused.expect_err("refused").reason(), "ClusterScopeNotGranted");
+}
+
+#[test]
+fn a_module_brings_nothing_in_the_name_of_the_host_or_of_another_module() {
+    let module = ApplicationId::module("shared", "web").expect("a valid id");
+    let secret = |metadata: Value| json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
+    let rows = [
+        (definition_of("nodegroups", "deckhouse.io", "NodeGroup"), None),
+        (definition_of("moduleconfigs", "deckhouse.io", "Harmless"), Some("HostObject")),
+        (definition_of("harmless", "deckhouse.io", "Module"), Some("HostObject")),
+        (secret(json!({"name": "x", "namespace": "other"})), None),
+        (secret(json!({"name": "x", "namespace": "a/b"})), Some("BadManifest")),
+        (secret(json!({"name": "sh.helm.release.v1.dns.v1"})), Some("HostObject")),
+        (secret(json!({"name": "x", "labels": {crate::grant::INSTANCE_LABEL: "module.dns"}})), Some("ForeignObject")),
+    ];
+    for (object, expected) in rows {
+        let planned = plan(input(&module, vec![object.clone()], &[]), scope_of, |_| true);
+        assert_eq!(planned.as_ref().err().map(Refused::reason), expected, "{object}");
+    }
+}

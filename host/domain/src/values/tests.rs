@@ -390,3 +390,32 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_global_values_of_a_module_are_read_only_and_outside_of_its_schema() {
+    let package = package(&[
+        ("package.yaml", &MANIFEST.replace("Application", "Module").replace("name: shop", "name: web-shop")),
+        ("openapi/settings.yaml", SETTINGS_YAML),
+        ("openapi/values.yaml", VALUES_YAML),
+        ("values.yaml", "{webShop: {internal: {port: 80}}, webShopEnabled: true, global: {stale: 1}}"),
+    ]);
+    let global = json!({"domain": "example.org"});
+    let first = Values::new(package, Value::Null, Patches::default(), None, LIMIT).unwrap().with_global(global.clone());
+    assert_ne!(first.computed().digest, first.clone().with_global(json!({})).computed().digest);
+    for change in [set("/global/domain", json!("x")), remove("/global")] {
+        assert!(refused(first.apply_changes("a", &[change]))[0].starts_with("GlobalValuesReadOnly"));
+    }
+    let next = first.apply_changes("a", &[set("/internal/ready", json!(true))]).unwrap();
+    let next = next.with_settings(json!({"replicas": 3})).unwrap();
+    let own = json!({"replicas": 3, "ingress": {"host": "shop.local"}, "internal": {"port": 80, "ready": true}});
+    assert_eq!((&*next.own(), next.patches().entries().len()), (&own, 1));
+    let seen = for_module_templates("web-shop", Value::clone(&next.computed().values), Value::Null);
+    assert_eq!([&seen["global"], &seen["webShop"], &seen["replicas"]], [&global, &own, &json!(3)]);
+}
+
+#[test]
+fn global_is_an_ordinary_value_of_an_application() {
+    let values = Values::new(package(&[("values.yaml", "shop: {a: 1}")]), Value::Null, Patches::default(), None, LIMIT);
+    let values = values.unwrap().apply_changes("a", &[set("/global", json!(1))]).unwrap();
+    assert_eq!(*values.own(), json!({"global": 1, "shop": {"a": 1}}));
+}

@@ -926,3 +926,28 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_module_loads_with_selectors_and_permissions_for_other_namespaces() {
+    let text = "configVersion: v1\nkubernetes:\n- kind: Pod\n  namespace:
+    nameSelector: {matchNames: [b, a]}
+    labelSelector: {matchLabels: {team: x}}";
+    let load = |kind: &str| {
+        let manifest = format!(
+            "{{type: {kind}, name: shop, version: 1.0.0, stage: Preview, descriptions: {{en: A shop}},
+              permissions: [{{apiGroups: [''], kinds: [Pod], verbs: [watch], namespaces: ['*']}}]}}"
+        );
+        let source = crate::package::PackageSource::new().with("package.yaml", manifest.as_str()).with(FILE, text);
+        crate::package::Package::load(source)
+    };
+    let module = load("Module").unwrap();
+    let binding = module.bindings["shop"].only();
+    assert_eq!(binding.namespace_names, ["a", "b"]);
+    assert_eq!(binding.namespace_labels.as_ref().unwrap().match_labels, [("team".to_owned(), "x".to_owned())]);
+    let reasons: Vec<String> = load("Application").unwrap_err().into_iter().map(|it| it.reason).collect();
+    assert_eq!(reasons, ["ForeignNamespace"; 3]);
+    assert_eq!(
+        refused(&text.replace("[b, a]", "['d8-*']")),
+        ["BadNameSelector kubernetes[0].namespace.nameSelector.matchNames[0]"]
+    );
+}
