@@ -130,6 +130,7 @@ impl<'a> Conductor<'a> {
         let trust = self.configuration.trust_in_module(id.name());
         let services = self.shared.services.of(id, &trust, self.platform.subscribe());
         let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
+        instance.operator_namespace = Some(self.shared.config.namespace.clone());
         let backoff = self.modules.policy.backoff;
         instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
         (services, instance)

@@ -196,7 +196,7 @@ async fn a_module_is_installed_restored_pruned_and_purged_in_a_namespace_of_its_
     site.finds(&server, Value::is_null).await;
     site.finds(&hello, Value::is_null).await;
     converged(&operator).await;
-    assert_eq!(site.stage.cluster.module_releases(&site.namespace()).await.unwrap(), ["other"]);
+    assert_eq!(site.stage.cluster.module_releases(&site.namespace()).await.unwrap(), ["global", "other"]);
     site.finds(&zone, Value::is_object).await;
     site.finds(&definition, |it| it["spec"]["conversion"]["strategy"] == strategy).await;
     operator.stop().await;
