@@ -8,6 +8,8 @@
 
 #[path = "../../tests/it/envtest.rs"]
 mod envtest;
+#[path = "operator/process.rs"]
+mod process;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,9 +19,9 @@ use barbless_cluster::{ApplicationEvent, Cluster, WatchEvent, WatchSpec};
 use barbless_domain::identity::{ApplicationId, Gvk};
 use clap::Parser;
 use futures::StreamExt as _;
+use process::{cpu_seconds, megabytes, start_operator, typical_hooks, write};
 use serde_json::json;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_barbless");
 /// Each namespace has one application of each package.
 const PACKAGES: usize = 5;
 /// Changes of settings that are timed.
@@ -64,13 +66,7 @@ struct Arguments {
 #[tokio::main]
 async fn main() {
     let arguments = Arguments::parse();
-    let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/guests");
-    if !guests.join("typical.wasm").exists() {
-        assert!(
-            std::process::Command::new(PROGRAM).args(["build", "--crates"]).arg(&guests).status().unwrap().success()
-        );
-    }
-    let component = std::fs::read(guests.join("typical.wasm")).unwrap();
+    let component = typical_hooks();
     println!(
         "| applications | all ready | CPU until then | CPU of API server and etcd | resident | peak | idle CPU | idle requests, \
          each a minute | reaction p50 | p99 |\n|---|---|---|---|---|---|---|---|---|---|"
@@ -100,9 +96,7 @@ fn write_packages(folder: &Path, component: &[u8]) {
             ("templates/all.yaml", TEMPLATES.as_bytes()),
             ("hooks/typical.wasm", component),
         ] {
-            let path = folder.join(id(number).name()).join("1.0.0").join(path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, bytes).unwrap();
+            write(&folder.join(id(number).name()).join("1.0.0").join(path), bytes);
         }
     }
 }
@@ -125,19 +119,7 @@ async fn measure(count: usize, idle: Duration, component: &[u8]) {
     std::fs::write(folder.path().join("kubeconfig"), programs.kubeconfig()).unwrap();
 
     let (begun, servers_before) = (Instant::now(), cpu_of_servers());
-    let mut operator = tokio::process::Command::new(PROGRAM)
-        .args([
-            "operator",
-            "--kubeconfig=kubeconfig",
-            "--config=config",
-            "--packages=packages",
-            "--data-dir=data",
-            "--log-level=warn,kube_client=error",
-        ])
-        .current_dir(folder.path())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
+    let mut operator = start_operator(folder.path(), "--packages=packages");
     let process = operator.id().unwrap().to_string();
     tokio::select! {
         () = all_ready(&cluster, count) => {}
@@ -199,17 +181,4 @@ async fn requests(cluster: &Cluster) -> f64 {
     let counted =
         page.lines().filter(|line| line.starts_with("apiserver_request_total{") && !line.contains("\"WATCH\""));
     counted.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
-}
-
-/// User and system time of a process and of its children that have ended.
-fn cpu_seconds(process: &str) -> f64 {
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
-    let ticks = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(4);
-    ticks.map(|ticks| ticks.parse::<f64>().unwrap()).sum::<f64>() / 100.0
-}
-
-fn megabytes(process: &str, field: &str) -> f64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-    let kib = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next()?.parse::<f64>().ok());
-    kib.unwrap() * 1024.0 / 1e6
 }

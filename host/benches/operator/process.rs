@@ -1,0 +1,51 @@
+//! `barbless operator` as a process that benchmarks start and measure. Needs Linux.
+
+use std::path::Path;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_barbless");
+
+/// A component with a beforeHelm, a kubernetes and a schedule hook.
+pub(crate) fn typical_hooks() -> Vec<u8> {
+    let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/guests");
+    if !guests.join("typical.wasm").exists() {
+        assert!(
+            std::process::Command::new(PROGRAM).args(["build", "--crates"]).arg(&guests).status().unwrap().success()
+        );
+    }
+    std::fs::read(guests.join("typical.wasm")).unwrap()
+}
+
+pub(crate) fn write(path: &Path, bytes: &[u8]) {
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+    std::fs::write(path, bytes).unwrap();
+}
+
+/// In a folder that has the files `kubeconfig` and `config`.
+pub(crate) fn start_operator(folder: &Path, flag: &str) -> tokio::process::Child {
+    tokio::process::Command::new(PROGRAM)
+        .args([
+            "operator",
+            "--kubeconfig=kubeconfig",
+            "--config=config",
+            "--data-dir=data",
+            "--log-level=warn,kube_client=error",
+            flag,
+        ])
+        .current_dir(folder)
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap()
+}
+
+/// User and system time of a process and of its children that have ended.
+pub(crate) fn cpu_seconds(process: &str) -> f64 {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    let ticks = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(4);
+    ticks.map(|ticks| ticks.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+}
+
+pub(crate) fn megabytes(process: &str, field: &str) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+    let kib = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next()?.parse::<f64>().ok());
+    kib.unwrap() * 1024.0 / 1e6
+}
