@@ -1,7 +1,7 @@
 //! `barbless operator` as a process, with hundreds of modules on a development cluster.
 //!
 //! `cargo bench --bench modules [-- --modules 50,200,400]`; `docs/benchmarks.md` says what each column means. Needs Linux.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
+#![expect(clippy::unwrap_used, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 
 #[path = "operator/process.rs"]
@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
-use barbless_devcluster::{Config, DevCluster};
+use barbless_devcluster::{Config, DevCluster, Server};
 use barbless_domain::identity::Gvk;
 use clap::Parser;
 use futures::StreamExt as _;
@@ -93,7 +93,7 @@ struct Installation {
     cluster: Cluster,
     operator: tokio::process::Child,
     config_maps: BoxStream<'static, WatchEvent>,
-    _api: (DevCluster, tokio_util::task::AbortOnDropHandle<()>),
+    _api: (DevCluster, Server),
 }
 
 impl Installation {
@@ -101,18 +101,12 @@ impl Installation {
         let api = DevCluster::start(Config::default()).await.unwrap();
         let cluster = Cluster::new(barbless::app::client_by(api.router(), "default"));
         cluster.establish_crds().await.unwrap();
-        let (listener, router) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), api.router());
-        let kubeconfig = json!({
-            "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c"}}],
-            "clusters": [{"name": "c", "cluster": {"server": format!("http://{}", listener.local_addr().unwrap())}}],
-        });
-        write(&folder.join("kubeconfig"), kubeconfig.to_string().as_bytes());
-        let listener = axum::serve::ListenerExt::tap_io(listener, |stream| stream.set_nodelay(true).unwrap());
-        let serving = tokio::spawn(async { axum::serve(listener, router).await.unwrap() });
+        let server = api.serve(([127, 0, 0, 1], 0).into()).await.unwrap();
+        write(&folder.join("kubeconfig"), server.kubeconfig(None).as_bytes());
         let mut config_maps = cluster.watch(WatchSpec::all(Gvk::parse("v1", "ConfigMap").unwrap(), None)).boxed();
         config_maps.next().await;
         let operator = start_operator(folder, "--modules=platform");
-        Self { cluster, operator, config_maps, _api: (api, tokio_util::task::AbortOnDropHandle::new(serving)) }
+        Self { cluster, operator, config_maps, _api: (api, server) }
     }
 
     /// How long it takes until so many modules show this, and how many other writes of modules there were meanwhile.
@@ -125,7 +119,7 @@ impl Installation {
             };
             match event {
                 Some(WatchEvent::Applied(map)) if map["data"][key] == word => {
-                    drop(shown.insert(map["metadata"]["name"].to_string()))
+                    shown.insert(map["metadata"]["name"].to_string());
                 }
                 Some(WatchEvent::Applied(map)) if map["data"][key] != Value::Null => others += 1,
                 _ => {}

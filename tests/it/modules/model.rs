@@ -1,9 +1,10 @@
 //! Random platforms in random schedules, against the ordering rules written down as plainly as can be.
 //!
-//! While a platform converges, steps fail, modules are switched, settings change and hooks change values. [`Model`] checks
-//! each turn that the scheduler gives. Then the faults end but for one broken module, which must starve nobody; then that
-//! is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one schedule.
+//! While a platform converges, steps fail, modules are switched, settings and values change, and the process is killed.
+//! [`Model`] checks each turn that the scheduler gives. Then the faults end but for one broken module, which must starve
+//! nobody; then that is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one schedule.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, QueueId, Task};
@@ -103,6 +104,12 @@ impl Model {
             && self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, rig))
     }
 
+    pub(super) fn restart(&mut self, graph: &Graph, present: &BTreeSet<ModuleId>) {
+        for (known, name) in self.0.iter_mut().zip(NAMES) {
+            (known.turn, known.present) = (None, present.contains(&graph.id(name).unwrap()));
+        }
+    }
+
     pub(super) fn input(&mut self, graph: &Graph, input: &Input) {
         let Input::Signal(id, signal) = input else { return };
         let Some(known) = place(graph, *id).map(|own| &mut self.0[own]) else { return };
@@ -172,7 +179,7 @@ impl Model {
 fn disturb(rig: &mut Rig, count: usize) {
     let name = NAMES[..count].get(rig.random.usize(..=count)).unwrap_or(&"global");
     let number = rig.random.u32(..);
-    match rig.random.u8(..8) {
+    match rig.random.u8(..9) {
         0..3 => rig.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
         3 => rig.wish(name, |it| it.desired.settings = json!({"number": number})),
         4 => rig.wish(name, |it| it.desired.settings = json!({"off": number})),
@@ -181,6 +188,7 @@ fn disturb(rig: &mut Rig, count: usize) {
             rig.member(name).changes_values = ("schedule", 1);
             rig.schedule(name, "all");
         }
+        7 => rig.restart(),
         _ => rig.jump(rig.now.after(Duration::from_secs(u64::from(number % 12)))),
     }
 }
@@ -235,8 +243,8 @@ fn schedule(seed: u64, loops: bool) {
         assert_eq!(member.released.as_ref(), enabled.then_some(&member.wish.desired.settings), "the release of {name}");
         if let Some(app) = &member.app {
             let state = if enabled { "Ready" } else { "Disabled" };
-            assert_eq!((app.status().summary.state.as_str(), app.is_listening()), (state, enabled), "{name}: {app:#?}");
-            assert!(!enabled || app.is_idle(), "{name}: {app:#?}");
+            assert_eq!((app.status().summary.state.as_str(), app.is_listening()), (state, enabled), "{name}: {app:?}");
+            assert!(!enabled || app.is_idle(), "{name}: {app:?}");
         }
     }
     let global = rig.member("global");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, Scheduler, Wish};
 use barbless_domain::effect::{Cause, Effect, Signal};
-use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Rendered};
+use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Recorded, Rendered};
 use barbless_domain::hook::{Binding, HookDeclaration, Stage};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::module::Module;
@@ -65,7 +65,7 @@ pub(super) fn watching(name: &str, stages: &[Stage]) -> HookDeclaration {
 /// One module, or the global hooks. Its steps are named by a word such as `apply`, or by the trigger of a hook.
 #[derive(Default)]
 pub(super) struct Member {
-    /// Without a loop it answers each turn at once, which is a hundred times faster.
+    /// Without a loop it answers each turn at once, which is much faster.
     pub(super) app: Option<App>,
     pub(super) hooks: Vec<HookDeclaration>,
     pub(super) fails: Option<&'static str>,
@@ -79,6 +79,7 @@ pub(super) struct Member {
     /// Its enabled component says no to the setting `off`.
     observed: Value,
     configured: Value,
+    recorded: Recorded,
     inbox: VecDeque<Event>,
     flying: Vec<Effect>,
 }
@@ -98,6 +99,8 @@ pub(super) struct Rig {
     pub(super) model: Option<Model>,
     /// Attempts that ended, as `queue Task detail`, with ` failed` if they did.
     pub(super) tasks: Vec<String>,
+    policy: Policy,
+    loops: bool,
     global_values: Arc<Value>,
     inputs: VecDeque<Input>,
 }
@@ -109,18 +112,14 @@ impl Rig {
 
     pub(super) fn with(modules: Vec<Module>, policy: Policy, loops: bool) -> Self {
         let graph = Arc::new(Graph::new(modules).unwrap());
-        let intervals = Intervals { lifecycle: policy.backoff, hooks: policy.backoff, ..Intervals::default() };
-        let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(|id| {
-            let app = loops
-                .then(|| App::with_intervals(ApplicationId::module("modules", graph.name(id)).unwrap(), intervals));
-            let desired =
-                Desired { generation: 1, version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
-            (id, Member { app, wish: Wish { enabled: None, desired }, ..Member::default() })
-        });
-        let members: Vec<_> = members.collect();
-        Self {
+        let desired = Desired { generation: 1, version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
+        let member = |id| (id, Member { wish: Wish { enabled: None, desired: desired.clone() }, ..Member::default() });
+        let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(member).collect();
+        let mut rig = Self {
             scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeSet::new()),
-            inputs: [Input::Configured(members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into(),
+            inputs: VecDeque::new(),
+            policy,
+            loops,
             graph,
             members,
             random: fastrand::Rng::with_seed(1),
@@ -131,6 +130,29 @@ impl Rig {
             model: None,
             tasks: Vec::new(),
             global_values: Arc::new(json!({"changes": 0})),
+        };
+        rig.restart();
+        rig
+    }
+
+    /// The process is killed. The next one knows what is in the cluster: releases and statuses.
+    pub(super) fn restart(&mut self) {
+        let intervals =
+            Intervals { lifecycle: self.policy.backoff, hooks: self.policy.backoff, ..Intervals::default() };
+        for (id, member) in &mut self.members {
+            member.app = self.loops.then(|| {
+                App::with_intervals(ApplicationId::module("modules", self.graph.name(*id)).unwrap(), intervals)
+            });
+            member.wish.desired.recorded = member.recorded.clone();
+            (member.inbox, member.flying, member.observed) = Default::default();
+        }
+        let present = self.members.iter().filter(|(_, it)| it.released.is_some() || it.recorded.has_begun());
+        let present = present.map(|(id, _)| *id).collect();
+        self.scheduler = Scheduler::new(Arc::clone(&self.graph), self.policy, Platform::default(), &present);
+        self.inputs = [Input::Configured(self.members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into();
+        self.paused = true;
+        if let Some(model) = &mut self.model {
+            model.restart(&self.graph, &present);
         }
     }
 
@@ -276,7 +298,10 @@ impl Rig {
                     let stopped = member.flying.extract_if(.., |it| it.ticket() == Some(ticket));
                     member.inbox.extend(stopped.map(|_| Event::Answered(ticket, Answer::Cancelled)));
                 }
-                Effect::WriteStatus(_) => {}
+                Effect::WriteStatus(status) => {
+                    let (version, installed) = (status.current_version, status.conditions[0].status == "True");
+                    member.recorded = Recorded { generation: 1, version, installed, ..member.recorded };
+                }
                 effect => member.flying.push(effect),
             }
         }
@@ -310,7 +335,10 @@ impl Rig {
             (_, Effect::Render { .. }) => {
                 Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 })
             }
-            (_, Effect::PersistSuspension { step, .. }) => Answer::Persisted(*step),
+            (_, Effect::PersistSuspension { step, .. }) => {
+                self.members[index].1.recorded.suspension_step = *step;
+                Answer::Persisted(*step)
+            }
             (_, Effect::SetWebhooks { registered, .. }) => Answer::Registered(*registered),
             (_, Effect::CheckDrift { .. }) => Answer::Missing(self.members[index].1.released.is_none().into()),
             (done, Effect::Configure { settings, .. }) => {
@@ -333,7 +361,7 @@ impl Rig {
                 return Answer::Loaded(Loaded {
                     version: "1.0.0".to_owned(),
                     hooks: member.hooks.clone(),
-                    release: false,
+                    release: member.released.is_some(),
                     installed: None,
                 });
             }

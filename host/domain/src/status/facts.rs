@@ -103,6 +103,7 @@ impl Facts {
             self.version.clone_from(&loaded.installed);
             self.installed = true;
         }
+        self.loaded = Condition::True;
         self.configured = Condition::Unknown;
         self.hooks = Condition::Unknown;
         self.manifests = Condition::Unknown;
