@@ -414,9 +414,15 @@ impl RunLog {
     /// The records of an application, oldest first.
     #[must_use]
     pub fn of(&self, application: &str) -> Vec<Arc<RunRecord>> {
+        self.latest(application, usize::MAX)
+    }
+
+    /// The last so many of them.
+    #[must_use]
+    pub fn latest(&self, application: &str, count: usize) -> Vec<Arc<RunRecord>> {
         let state = self.state();
-        let ring = state.rings.get(application);
-        ring.map(|ring| ring.records.iter().map(|kept| Arc::clone(&kept.record)).collect()).unwrap_or_default()
+        let Some(records) = state.rings.get(application).map(|ring| &ring.records) else { return Vec::new() };
+        records.iter().skip(records.len().saturating_sub(count)).map(|kept| Arc::clone(&kept.record)).collect()
     }
 
     /// What went into a run, if it is in memory: that is where there is no disk, and while it is small.

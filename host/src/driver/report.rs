@@ -89,9 +89,8 @@ fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationSta
         shown.urls = endpoints.into_iter().map(|it| Url { url: it.url, description: it.description }).collect();
     }
     // They go along with other news: a hook that runs every second must not cost a write every second.
-    let runs = context.services.runs.of(&context.instance.id.to_string());
-    shown.recent_runs =
-        runs.iter().skip(runs.len().saturating_sub(RECENT_RUNS)).map(|run| run.as_ref().into()).collect();
+    let runs = context.services.runs.latest(&context.instance.id.to_string(), RECENT_RUNS);
+    shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
     shown
 }
 

@@ -25,16 +25,8 @@ pub(super) struct Ground {
     pub(super) client: kube::Client,
     /// The cluster, in words.
     pub(super) words: String,
-    /// `spec.settings` to plan with.
-    pub(super) settings: Value,
-    /// `spec.maintenance`.
-    pub(super) maintenance: bool,
-    /// What Helm installed is taken over.
-    pub(super) take_over: bool,
-    /// `spec.resourceRequests`.
-    pub(super) resource_requests: Vec<ResourceRequest>,
-    /// Rules of the operator.
-    pub(super) rules: Vec<Rule>,
+    /// With the settings to plan with.
+    pub(super) said: Said,
     devcluster: Option<DevCluster>,
     /// The copy goes with it.
     _copy: Option<tempfile::TempDir>,
@@ -80,28 +72,19 @@ async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground,
         Some(_) => Value::Object(script.settings),
         None => said.settings,
     };
-    let Said { maintenance, take_over, resource_requests, rules, .. } = said;
-    Ok(Ground {
-        client,
-        words,
-        settings,
-        maintenance,
-        take_over,
-        resource_requests,
-        rules,
-        devcluster: None,
-        _copy: None,
-    })
+    Ok(Ground { client, words, said: Said { settings, ..said }, devcluster: None, _copy: None })
 }
 
 /// What the `Application` of a cluster says.
 #[derive(Default)]
-struct Said {
-    settings: Value,
-    maintenance: bool,
-    take_over: bool,
-    resource_requests: Vec<ResourceRequest>,
-    rules: Vec<Rule>,
+pub(super) struct Said {
+    pub(super) settings: Value,
+    pub(super) maintenance: bool,
+    /// What Helm installed is taken over.
+    pub(super) take_over: bool,
+    pub(super) resource_requests: Vec<ResourceRequest>,
+    /// About fields of other managers.
+    pub(super) rules: Vec<Rule>,
 }
 
 async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<Said, Report> {
@@ -109,7 +92,7 @@ async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<Said, Report> {
         Ok(Some(application)) => application,
         // The host was never installed there.
         Ok(None) | Err(barbless_cluster::Error::KindNotServed { .. }) => return Ok(Said::default()),
-        Err(error) => return Err(Report::new(error.reason(), error.chain())),
+        Err(error) => return Err(error.into()),
     };
     let Desired { settings, maintenance, take_over, resource_requests, field_conflicts, .. } = application.desired;
     let rules = barbless_domain::release::conflict::read(&field_conflicts)
@@ -135,21 +118,11 @@ async fn development(
     let client = app::client_of(&devcluster);
     let cluster = Cluster::new(client.clone());
     dev::prepare_cluster(&cluster, id, &script).await?;
-    let Said { maintenance, take_over, resource_requests, rules, .. } = said(&cluster, id).await?;
+    let said = said(&cluster, id).await?;
     // The cluster is a copy, so this is done for real: what users have set by other means stays, as in `barbless dev`.
     let applied = cluster.create_application(id, package, version, &Value::Object(script.settings)).await;
-    let settings = applied.map_err(|error| Report::new(error.reason(), error.chain()))?.desired.settings;
-    Ok(Ground {
-        client,
-        words,
-        settings,
-        maintenance,
-        take_over,
-        resource_requests,
-        rules,
-        devcluster: Some(devcluster),
-        _copy: copy,
-    })
+    let said = Said { settings: applied?.desired.settings, ..said };
+    Ok(Ground { client, words, said, devcluster: Some(devcluster), _copy: copy })
 }
 
 /// Copies the data of a kept cluster, which must not be in use.

@@ -1,0 +1,183 @@
+//! Rollbacks, and what they do to everything else.
+
+use super::*;
+
+#[test]
+fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rendered() {
+    let mut world = installed();
+    let wanted = Desired { rollback_to: Some(0), ..desired("1.0.0") };
+    world.send(Event::Observed(wanted.clone()));
+    assert_eq!(world.take_log(), ["PinRollback"]);
+    world.answer();
+    // The request has its number now, and the application hears of it while the rollback is under way.
+    let wanted = Desired { rollback_to: Some(1), ..wanted };
+    world.send(Event::Observed(wanted.clone()));
+    assert_eq!(world.take_log(), ["Rollback"]);
+    assert_eq!(world.status.as_ref().unwrap().summary.message, "rolling back to revision 1");
+    assert_eq!(condition(&world, "ConfigurationApplied"), Some("False ApplyingManifests".into()));
+    world.settle();
+    let log = world.take_log();
+    assert_eq!(log[..2], ["SettleRollback", "Configure"]);
+    assert!(log.contains(&"Render".to_owned()) && !log.contains(&"Apply".to_owned()), "it holds: {log:?}");
+    // The same request is still on the object, then it is gone.
+    world.send(Event::Observed(wanted));
+    world.send(Event::Observed(desired("1.0.0")));
+    assert_eq!(world.take_log(), Vec::<String>::new());
+    assert_eq!(condition(&world, "ConfigurationApplied"), Some("False RolledBack".into()));
+    assert_eq!(condition(&world, "Ready"), condition(&world, "Scaled"), "nothing has failed");
+    assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("0.9.0"));
+    assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
+    // Other settings that render the same change nothing; what renders something else ends it.
+    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.settle();
+    assert!(!world.take_log().contains(&"Apply".to_owned()));
+    world.digest = "d2".into();
+    world.send(Event::Observed(Desired { settings: json!({"a": 2}), ..desired("1.0.0") }));
+    world.settle();
+    assert!(world.take_log().contains(&"Apply".to_owned()));
+    assert_eq!(condition(&world, "ConfigurationApplied"), Some("True ConfigurationApplied".into()));
+    assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("1.0.0"));
+    // The same request again is another request.
+    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: json!({"a": 2}), ..desired("1.0.0") }));
+    assert_eq!(world.take_log(), ["Rollback"]);
+    world.settle();
+}
+
+#[test]
+fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
+    let mut world = installed();
+    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.settle();
+    world.take_log();
+    world.now = world.app.wake().unwrap();
+    world.send(Event::Tick);
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Answer::Missing(1)));
+    while !world.log.iter().any(|word| word == "Render") {
+        world.answer();
+    }
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    let rendered = Rendered { digest: world.digest.clone(), released: world.released.clone(), missing: 1 };
+    world.send(Event::Answered(ticket, Answer::Rendered(rendered)));
+    let restored = world.flying.values().any(|effect| matches!(effect, Effect::Rollback { revision: 2, .. }));
+    assert!(restored, "the objects of the last revision: {:?}", world.flying);
+    world.settle();
+    let log = world.take_log();
+    assert!(!log.contains(&"Apply".to_owned()) && !log.contains(&"SettleRollback".to_owned()), "{log:?}");
+    assert!(world.released.unwrap().set_aside.is_some());
+}
+
+#[test]
+fn a_rollback_puts_aside_what_is_under_way_and_is_put_aside_by_nothing() {
+    let mut world = World::new();
+    world.send(Event::Observed(desired("1.0.0")));
+    world.settle();
+    world.digest = "d2".into();
+    world.send(Event::Observed(desired("2.0.0")));
+    world.take_log();
+    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("2.0.0") }));
+    assert_eq!(world.take_log(), ["cancel RollbackRequested"]);
+    world.answer();
+    assert_eq!(world.take_log(), ["Rollback"]);
+    world.fail("ObjectNotReady");
+    assert_eq!(world.app.wake(), Some(world.now.after(limits::RETRY_FIRST)), "it is repeated like an apply");
+    assert_eq!(world.status.as_ref().unwrap().summary.state, "Failed");
+    // A change of settings comes after it, and lets it try again at once; values of hooks do not.
+    world.send(Event::ScheduleDue { hook: "b".into(), schedule: "s".into() });
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Answer::HookRan { values_changed: true }));
+    assert_eq!(world.take_log(), ["schedule b"]);
+    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: json!({"a": 1}), ..desired("2.0.0") }));
+    assert_eq!(world.take_log(), ["Rollback"]);
+    world.settle();
+    let log = world.take_log();
+    assert_eq!(log[..3], ["SettleRollback", "Deploy", "Load"], "the update begins anew");
+}
+
+#[test]
+fn a_rollback_that_is_asked_for_with_other_changes_loses_none_of_them() {
+    let mut world = installed();
+    let settings = json!({"a": 1});
+    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: settings.clone(), ..desired("1.0.0") }));
+    let mut configured = None;
+    while let Some(effect) = world.flying.values().next().cloned() {
+        if let Effect::Configure { settings, .. } = effect {
+            configured = Some(settings);
+        }
+        world.answer();
+    }
+    assert_eq!(configured, Some(settings.clone()));
+    world.take_log();
+    world.digest = "d2".into();
+    world.send(Event::Observed(Desired { rollback_to: Some(2), settings, ..desired("2.0.0") }));
+    world.settle();
+    let log = world.take_log();
+    assert_eq!(log[..3], ["Rollback", "SettleRollback", "Deploy"]);
+    assert_eq!(log.iter().filter(|word| *word == "Deploy").count(), 1);
+}
+
+#[test]
+fn a_rollback_that_cannot_be_is_told_and_stops_nothing() {
+    let shown = |world: &World| condition(world, "RequestsAccepted");
+    let rollback = |revision| Desired { rollback_to: Some(revision), ..desired("1.0.0") };
+    // The world knows of no such revision.
+    let mut world = installed();
+    world.send(Event::Observed(rollback(77)));
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    let failure = Failure::new("NoSuchRevision", "there is no revision 77").hint("there are: 1");
+    world.send(Event::Answered(ticket, Answer::Refused(failure)));
+    assert_eq!(shown(&world), Some("False NoSuchRevision".into()));
+    let status = world.status.clone().unwrap();
+    let told = &status.conditions.iter().find(|one| one.kind == "RequestsAccepted").unwrap().message;
+    assert_eq!(told, "annotation packages.deckhouse.io/rollback-to: there is no revision 77 (there are: 1)");
+    world.settle();
+    assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
+    assert!(world.app.is_idle());
+    world.send(Event::Observed(desired("1.0.0")));
+    assert_eq!(shown(&world), None, "the request is gone");
+    world.take_log();
+    // In maintenance, and without its requirements, objects are not touched.
+    world.send(Event::Observed(Desired { maintenance: true, ..rollback(1) }));
+    assert_eq!(shown(&world), Some("False InMaintenance".into()));
+    world.settle();
+    assert!(!world.take_log().contains(&"Rollback".to_owned()));
+    let mut world = installed();
+    world.send(Event::Requirements(vec!["x".into()]));
+    world.send(Event::Observed(rollback(1)));
+    world.settle();
+    assert_eq!(shown(&world), Some("False Suspended".into()));
+    assert!(!world.take_log().contains(&"Rollback".to_owned()));
+    // Lost requirements end one that is under way.
+    let mut world = installed();
+    world.send(Event::Observed(rollback(1)));
+    world.send(Event::Requirements(vec!["x".into()]));
+    world.settle();
+    assert_eq!(shown(&world), Some("False Suspended".into()));
+    assert!(world.released.is_none());
+}
+
+#[test]
+fn a_rollback_that_is_withdrawn_ends_in_what_is_rendered() {
+    let mut world = installed();
+    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.fail("ObjectNotReady");
+    world.released.as_mut().unwrap().deployed = false;
+    world.take_log();
+    world.send(Event::Observed(desired("1.0.0")));
+    world.settle();
+    let log = world.take_log();
+    assert!(log.contains(&"Apply".to_owned()) && !log.contains(&"Rollback".to_owned()), "{log:?}");
+    assert_eq!(condition(&world, "ConfigurationApplied"), Some("True ConfigurationApplied".into()));
+}
+
+#[test]
+fn a_new_process_does_a_rollback_first() {
+    let mut world = World::new();
+    world.released = Some(released("d1", false));
+    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.settle();
+    let log = world.take_log();
+    assert_eq!(log[..3], ["Rollback", "SettleRollback", "Deploy"]);
+    assert!(!log.contains(&"Apply".to_owned()), "it holds: {log:?}");
+    assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("0.9.0"));
+}

@@ -1,0 +1,79 @@
+//! Requirements and versions that go and come.
+
+use super::*;
+
+#[test]
+fn lost_requirements_suspend_and_met_ones_resume() {
+    let mut world = World::new();
+    world.send(Event::Observed(desired("1.0.0")));
+    world.settle();
+    world.take_log();
+    world.send(Event::Requirements(vec!["module 'x' is not enabled".into()]));
+    world.settle();
+    assert_eq!(
+        world.take_log(),
+        [
+            "suspend BeforeHooks",
+            "beforeDeleteHelm c",
+            "suspend Uninstall",
+            "Uninstall",
+            "suspend AfterHooks",
+            "afterDeleteHelm d",
+            "suspend done",
+            "StopBindings"
+        ]
+    );
+    assert_eq!(world.status.as_ref().unwrap().summary.state, "Suspended");
+    world.send(Event::Requirements(vec![]));
+    world.settle();
+    let log = world.take_log();
+    assert_eq!(log[..3], ["Configure", "StartBindings", "synchronization a"]);
+    assert!(!log.iter().any(|word| word.starts_with("onStartup")), "once per load: {log:?}");
+    assert_eq!(world.status.as_ref().unwrap().summary.message, "");
+}
+
+#[test]
+fn a_new_process_finishes_a_suspension_before_it_installs_again() {
+    let all = ["beforeDeleteHelm c", "Uninstall", "afterDeleteHelm d", "suspend done", "Apply"];
+    for (done, step) in
+        [DeletionStep::BeforeHooks, DeletionStep::Uninstall, DeletionStep::AfterHooks].into_iter().enumerate()
+    {
+        let mut world = World::new();
+        let recorded = crate::event::Recorded { suspension_step: Some(step), ..Default::default() };
+        world.send(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
+        world.settle();
+        world.log.retain(|word| all.contains(&word.as_str()));
+        assert_eq!(world.log, all[done..], "{step:?}");
+    }
+}
+
+#[test]
+fn a_version_that_never_existed_delays_no_deletion_and_one_that_appears_is_fetched_at_once() {
+    let mut world = World::new();
+    world.send(Event::Observed(desired("9.9.9")));
+    world.fail("VersionNotFound");
+    world.send(Event::CatalogueChanged);
+    assert_eq!(world.take_log(), ["Deploy", "Deploy"]);
+    world.fail("VersionNotFound");
+    world.send(Event::Observed(Desired { deleting: true, ..desired("9.9.9") }));
+    world.fail("VersionNotFound");
+    while world.answer() {}
+    assert!(world.app.is_finished());
+}
+
+#[test]
+fn a_restored_application_waits_for_its_requirements_and_one_that_was_served_is_suspended() {
+    for version in [None, Some("1.0.0".to_owned())] {
+        let mut world = World { released: Some(released("d1", false)), ..World::new() };
+        let recorded = crate::event::Recorded { version: version.clone(), ..Default::default() };
+        let event = Event::Observed(Desired { recorded, ..desired("1.0.0") });
+        world.send(event);
+        while world.log.last().is_none_or(|word| word != "CheckRequirements") {
+            world.answer();
+        }
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        world.send(Event::Answered(ticket, Answer::Requirements(vec!["x".into()])));
+        world.settle();
+        assert_eq!(world.released.is_none(), version.is_some());
+    }
+}
