@@ -12,6 +12,7 @@ tests:
       - {series: 'barbless_application_info{application="a.b",state="Updating"}', values: 1x20 stale}
       - {series: 'barbless_application_info{application="a.b",state="Ready"}', values: _x21 1x50}
       - {series: 'barbless_queue_failures{application="a.b",queue="a.b"}', values: 0 1 2 3 0x70}
+      - {series: 'barbless_queue_failures{queue="main"}', values: 0 1 2 3 0x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="success"}', values: 0+9x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="error"}', values: 0+1x70}
       - {series: 'barbless_certificate_expiration_timestamp_seconds{job="b"}', values: 2592000x70}
@@ -33,6 +34,7 @@ tests:
       - {series: 'barbless_application_info{application="a.deleting",state="Deleting"}', values: 1x70}
       - {series: 'deckhouse_application_maintenance{application="a.b"}', values: 1x70}
       - {series: 'barbless_queue_failures{application="a.b",queue="a.b"}', values: 0+1x70}
+      - {series: 'barbless_queue_failures{queue="main"}', values: 0+1x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="denied"}', values: 0+1x70}
     promql_expr_test:
       - expr: count by (alertname, application) (ALERTS{alertstate="firing"})
@@ -47,6 +49,7 @@ tests:
           - {labels: '{alertname="ApplicationDeletionStuck",application="a.deleting"}', value: 1}
           - {labels: '{alertname="ApplicationIsInMaintenanceMode",application="a.b"}', value: 1}
           - {labels: '{alertname="ApplicationQueueStuck",application="a.b"}', value: 1}
+          - {labels: '{alertname="ModuleQueueStuck"}', value: 1}
           - {labels: '{alertname="ApplicationHookFailing",application="a.b"}', value: 1}
           - {labels: '{alertname="ApplicationHookDenied",application="a.b"}', value: 1}
     alert_rule_test:

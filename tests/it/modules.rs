@@ -1,5 +1,5 @@
 //! Modules and global hooks. Tests that begin with `ao`, `b` or `q` and a number are named after what they show of
-//! addon-operator: a feature, a defect or a quirk (docs/modules.md has the list).
+//! addon-operator: a feature, a defect or a quirk.
 //!
 //! A [`Site`] is an operator with a folder of modules on a cluster. Order and time are tested in a [`rig::Rig`], which has the
 //! scheduler and the loops of the modules without a cluster or a clock.

@@ -31,28 +31,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.application }} is degraded or has failed.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationSuspended
         expr: max by (application) (barbless_application_info{state="Suspended"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.application }} has lost a requirement and was uninstalled.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationRolloutStuck
         expr: max by (application) (barbless_application_info{state=~"Pending|Updating"})
         for: 45m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.application }} does not finish its installation or upgrade.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationDeletionStuck
         expr: max by (application) (barbless_application_info{state="Deleting"})
         for: 45m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.application }} does not finish its deletion.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationIsInMaintenanceMode
         expr: max by (application) (deckhouse_application_maintenance)
         for: 5m
@@ -61,12 +61,19 @@ groups:
           summary: '{{ $labels.application }} is in maintenance mode.'
           description: Its objects are neither updated nor restored. Remove spec.maintenance to end it.
       - alert: ApplicationQueueStuck
-        expr: max by (application, queue) (barbless_queue_failures) > 0
+        expr: max by (application, queue) (barbless_queue_failures{application!=""}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'A task of the queue {{ $labels.queue }} keeps failing.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
+      - alert: ModuleQueueStuck
+        expr: max by (queue) (barbless_queue_failures{application=""}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A task of the queue {{ $labels.queue }} keeps failing.'
+          description: 'Modules that come after it wait. Run: barbless queue list'
       - alert: ApplicationHookFailing
         expr: |-
           sum by (application, hook) (rate(barbless_hook_runs_total{result!~"success|cancelled"}[10m]))
@@ -75,11 +82,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Most runs of the hook {{ $labels.hook }} of {{ $labels.application }} fail.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationHookDenied
         expr: sum by (application, hook) (increase(barbless_hook_runs_total{result="denied"}[15m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: 'The hook {{ $labels.hook }} of {{ $labels.application }} asks for what is not granted.'
-          description: 'Run: barbless why {{ $labels.application | reReplaceAll "[.]" "/" }}'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
