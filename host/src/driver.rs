@@ -100,9 +100,11 @@ impl Handle {
         self.state.copy()
     }
 
-    /// Its own values, once it has any.
+    /// Its own values, unless they are made of defaults in place of settings that are not valid.
     pub(crate) fn values(&self) -> Option<Arc<serde_json::Value>> {
-        self.context.upgrade()?.instance.data().values.as_ref().map(barbless_domain::values::Values::own)
+        let context = self.context.upgrade()?;
+        let data = context.instance.data();
+        Some(data.values.as_ref().filter(|_| data.unrestored.is_none() && !data.wanted.is_null())?.own())
     }
 
     /// How many objects the release had when it was applied last.
@@ -262,14 +264,14 @@ impl Driver {
     async fn run(mut self) {
         let mut platform = self.context.services.platform.clone();
         let mut known = platform.borrow_and_update().clone();
+        // A module hears of changes from its scheduler.
+        let follows = !self.context.instance.id.is_module();
         while !self.state.read(App::is_finished) {
             let pause = self.clock.until(self.state.read(App::wake));
             let event = tokio::select! {
-                // A module hears of it from its scheduler.
-                Ok(()) = platform.changed(), if !self.context.instance.id.is_module() => {
-                    let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
-                    self.step(Event::Requirements(package::unmet_requirements(&self.context)));
-                    if known.renders_like(&before) { Event::Tick } else { Event::PlatformChanged }
+                Ok(()) = platform.changed(), if follows => {
+                    platform.mark_changed();
+                    Event::Tick
                 }
                 event = self.inbox.recv() => match event {
                     Some(event) => event,
@@ -279,6 +281,14 @@ impl Driver {
                 () = self.drain.cancelled(), if !self.state.read(App::would_repeat_hooks) => break,
                 () = tokio::time::sleep(pause) => Event::Tick,
             };
+            // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
+            if follows && event != Event::Paused(true) && platform.borrow().has_changed() {
+                let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
+                self.step(Event::Requirements(package::unmet_requirements(&self.context)));
+                if !known.renders_like(&before) {
+                    self.step(Event::PlatformChanged);
+                }
+            }
             match &event {
                 Event::Answered(ticket, _) => {
                     self.flying.remove(ticket);

@@ -32,7 +32,7 @@ pub struct Modules {
     packages: BTreeMap<ModuleId, (ApplicationId, Arc<Package>)>,
     /// Held for one step or one look.
     running: Mutex<Option<Running>>,
-    /// Whether applications wait; nothing until they may begin for the first time.
+    /// Whether applications wait; nothing until it is known what the modules provide.
     paused: watch::Sender<Option<bool>>,
 }
 
@@ -88,7 +88,7 @@ impl Modules {
         self.running().as_ref().map(|running| look(&running.scheduler))
     }
 
-    /// Whether applications wait for modules; nothing until they may begin for the first time.
+    /// Whether applications wait for modules; nothing until it is known what the modules provide.
     #[must_use]
     pub fn paused(&self) -> watch::Receiver<Option<bool>> {
         self.paused.subscribe()

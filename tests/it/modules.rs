@@ -9,6 +9,7 @@ mod model;
 mod queues;
 mod reach;
 mod rig;
+mod safety;
 
 use barbless_cluster::crd;
 use barbless_domain::converge::Scheduler;

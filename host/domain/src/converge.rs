@@ -7,7 +7,7 @@
 //! critical module of lower weight; dependants are deleted first; a module has one turn at a time; a module that fails holds
 //! up only those that come after it by these rules; nothing is tried again without a back-off or news.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use semver::Version;
@@ -73,7 +73,7 @@ pub enum Output {
     Decided(Arc<Platform>),
     /// Applications see this from now on.
     Provide(Provided),
-    /// Applications begin nothing, or go on. They are paused at first.
+    /// Applications begin nothing, or go on. None starts before the first of these.
     Pause(bool),
     /// An attempt at a task has ended, for the log.
     Ended(QueueId, Task, Option<Failure>),
@@ -100,6 +100,9 @@ impl Provided {
         platform
     }
 }
+
+/// The modules of which an earlier process has left something, each with the version that it has installed, if any.
+pub type Found = BTreeMap<ModuleId, Option<Version>>;
 
 /// How the queues are set up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,6 +141,10 @@ pub struct Scheduler {
     decision: Decision,
     /// What the last complete decision led to.
     platform: Option<Arc<Platform>>,
+    /// Modules of it of which it was not known whether they are enabled.
+    doubtful: Vec<String>,
+    /// An earlier process has written the global values down.
+    inherited: bool,
     /// Converges in a row for [`Reason::AfterAllValuesChanged`].
     repeats: u32,
     /// Converges that hooks asked for without a quiet time between, and when the last was asked for.
@@ -145,7 +152,8 @@ pub struct Scheduler {
     /// Unknown releases were looked for.
     discovered: bool,
     busy_since: Option<Time>,
-    paused: bool,
+    /// Nothing until applications were told what there is.
+    paused: Option<bool>,
     now: Time,
     out: Vec<Output>,
 }
@@ -160,8 +168,8 @@ struct Standing {
     tier: Tier,
     /// Something of it may be in the cluster.
     present: bool,
-    /// A run has succeeded, in this process or an earlier one.
-    installed: bool,
+    /// The version whose run succeeded last, in this process or an earlier one.
+    installed: Option<Version>,
     /// Its definitions are applied, or it has none.
     ensured: bool,
     /// The converge that is under way still has to run it.
@@ -177,16 +185,16 @@ impl Standing {
 }
 
 impl Scheduler {
-    /// A scheduler with the tasks of the start in `main`. `present` are the modules of which an earlier process left something.
+    /// A scheduler with the tasks of the start in `main`.
     #[must_use]
-    pub fn new(graph: Arc<Graph>, policy: Policy, base: Platform, present: &BTreeSet<ModuleId>) -> Self {
+    pub fn new(graph: Arc<Graph>, policy: Policy, base: Platform, found: &Found) -> Self {
         let modules = graph.iter().map(|(id, module)| Standing {
             switch: None,
             settings: Value::Null,
             verdict: Verdict::Disabled(Vec::new()),
             tier: Tier::of(module),
-            present: present.contains(&id),
-            installed: present.contains(&id),
+            present: found.contains_key(&id),
+            installed: found.get(&id).cloned().flatten(),
             ensured: !module.has_crds,
             due: false,
             queued: false,
@@ -207,11 +215,13 @@ impl Scheduler {
             basis: None,
             decision: Decision::default(),
             platform: None,
+            doubtful: Vec::new(),
+            inherited: found.get(&ModuleId::GLOBAL).is_some_and(Option::is_some),
             repeats: 0,
             restless: Default::default(),
             discovered: false,
             busy_since: None,
-            paused: true,
+            paused: None,
             now: Time::default(),
             out: Vec::new(),
         };
@@ -280,13 +290,18 @@ impl Scheduler {
         working.into_iter().chain(self.queues[1..].iter().flat_map(Queue::iter)).any(|entry| entry.failures == 0)
     }
 
-    /// Applications wait for the first decision, without which they would lose their requirements. After that they wait for
-    /// work, not for what keeps failing, and not for ever.
+    /// Applications wait for work, not for what keeps failing, and not for ever.
     fn pause(&mut self) {
         self.busy_since = self.is_busy().then(|| self.busy_since.unwrap_or(self.now));
-        let paused = self.platform.is_none()
-            || self.busy_since.is_some_and(|since| self.now < since.after(limits::MARKETPLACE_PAUSE));
-        if std::mem::replace(&mut self.paused, paused) != paused {
+        let paused = self.busy_since.is_some_and(|since| self.now < since.after(limits::MARKETPLACE_PAUSE));
+        // Without a decision they would lose their requirements, unless they can go on with what an earlier process left.
+        if self.platform.is_none() && self.paused.is_none() {
+            if paused || !self.inherited || self.values.is_null() {
+                return;
+            }
+            self.provide();
+        }
+        if self.paused.replace(paused) != Some(paused) {
             self.out.push(Output::Pause(paused));
         }
     }
@@ -349,9 +364,11 @@ impl Scheduler {
     }
 
     fn provide(&mut self) {
-        let provided = self.graph.iter().zip(&self.modules).filter(|(_, it)| it.installed && it.is_enabled());
-        let modules = provided.map(|((_, module), _)| (module.name.clone(), module.version.clone())).collect();
-        self.out.push(Output::Provide(Provided { modules, values: self.basis.clone().unwrap_or_default() }));
+        let staying = self.graph.iter().zip(&self.modules).filter(|(_, it)| it.is_enabled() || self.platform.is_none());
+        let modules =
+            staying.filter_map(|((_, module), it)| Some((module.name.clone(), it.installed.clone()?))).collect();
+        let values = Arc::clone(self.basis.as_ref().unwrap_or(&self.values));
+        self.out.push(Output::Provide(Provided { modules, values }));
     }
 
     fn main(&self) -> &Queue<Task> {

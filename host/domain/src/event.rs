@@ -72,6 +72,12 @@ pub struct Recorded {
 }
 
 impl Recorded {
+    /// The version with which it meets the requirements of others.
+    #[must_use]
+    pub fn provides(&self) -> Option<&str> {
+        self.version.as_deref().filter(|_| self.installed)
+    }
+
     /// Whether something was installed, and is not wholly removed.
     #[must_use]
     pub fn has_begun(&self) -> bool {

@@ -109,6 +109,9 @@ pub struct App {
     suspension: Option<DeletionStep>,
     /// It begins nothing, for modules are at work.
     paused: Tracked<bool>,
+    /// What its requirements have become during the pause. Only the last of that counts: one module may be taking the place
+    /// of another.
+    unmet_meanwhile: Option<Vec<String>>,
     /// Only of a module.
     turns: Tracked<Turns>,
 }
@@ -121,6 +124,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Observed(desired) => app.observed(desired, now, &mut out),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
+        Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(),
@@ -130,7 +134,12 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => app.facts.health = Some(health),
         Event::Tracking(tracking) => app.tracked(tracking),
-        Event::Paused(paused) => *app.paused = paused,
+        Event::Paused(paused) => {
+            *app.paused = paused;
+            if let Some(unmet) = app.unmet_meanwhile.take_if(|_| !paused) {
+                app.requirements(unmet, now, &mut out);
+            }
+        }
         Event::Turn(turn) => app.take_turn(turn, now, &mut out),
         Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
         Event::Tick => app.tick(now),
@@ -180,6 +189,7 @@ impl App {
             quiet_until: None,
             suspension: None,
             paused: Tracked::default(),
+            unmet_meanwhile: None,
             turns: Tracked::default(),
         }
     }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use barbless_cluster::crd::ModuleSpec;
 use barbless_cluster::{Error, SeenModule};
 use barbless_domain::configuration::{Configuration, Trust};
-use barbless_domain::converge::{Input, ModuleId, Output, Scheduler};
+use barbless_domain::converge::{Found, Input, ModuleId, Output, Scheduler};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
-use barbless_domain::requirement::Platform;
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::requirement::{Platform, parse_version};
 use futures::future::{BoxFuture, join_all, select_all, try_join_all};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -45,10 +46,7 @@ pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &Cancellation
 }
 
 /// Writes the Modules. Gives them, and those of which something is in the cluster.
-async fn take_stock(
-    shared: &Shared,
-    modules: &Modules,
-) -> Result<(BTreeMap<ModuleId, SeenModule>, BTreeSet<ModuleId>), Error> {
+async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<ModuleId, SeenModule>, Found), Error> {
     let cluster = &shared.services.cluster;
     cluster.ensure_namespace(&modules.namespace).await?;
     let mut writes = Vec::new();
@@ -64,8 +62,19 @@ async fn take_stock(
     }
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
     let releases = cluster.module_releases(&modules.namespace).await?;
-    let present = seen.iter().filter(|(_, it)| releases.contains(&it.name) || it.desired.recorded.has_begun());
-    let present = present.map(|(module, _)| *module).collect();
+    let mut present = Found::new();
+    for (module, SeenModule { name, desired, .. }) in &seen {
+        let version = if desired.recorded.has_begun() {
+            desired.recorded.provides().map(str::to_owned)
+        } else if releases.contains(name) {
+            // Its Module may have been deleted, and its status with it.
+            let history = cluster.release_history(&modules.packages[module].0).await?;
+            history.into_iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1)
+        } else {
+            continue;
+        };
+        present.insert(*module, version.and_then(|it| parse_version(&it).ok()));
+    }
     Ok((seen, present))
 }
 
@@ -98,7 +107,7 @@ impl<'a> Conductor<'a> {
         shared: &'a Shared,
         modules: &'a Modules,
         seen: &BTreeMap<ModuleId, SeenModule>,
-        present: &BTreeSet<ModuleId>,
+        present: &Found,
     ) -> (Self, mpsc::UnboundedReceiver<Input>) {
         let configuration = shared.fleet.configuration().borrow().clone();
         let scheduler =

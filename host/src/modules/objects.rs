@@ -61,8 +61,7 @@ pub(crate) async fn stand_by(shared: &Shared, modules: &Modules) {
     loop {
         objects.changed().await;
         let installed = modules.graph.iter().filter_map(|(_, module)| {
-            let recorded = &objects.by_name.get(&module.name)?.desired.recorded;
-            let version = recorded.version.as_deref().filter(|_| recorded.installed)?;
+            let version = objects.by_name.get(&module.name)?.desired.recorded.provides()?;
             Some((module.name.clone(), parse_version(version).ok()?))
         });
         shared.fleet.provide(Provided { modules: installed.collect(), ..Provided::default() });

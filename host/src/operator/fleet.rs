@@ -39,8 +39,7 @@ impl Sighting {
     /// The version with which it meets the requirements of others.
     fn provides(&self) -> Option<&str> {
         let Self::Valid(seen) = self else { return None };
-        let recorded = &seen.desired.recorded;
-        recorded.version.as_deref().filter(|_| recorded.installed && !seen.desired.deleting)
+        seen.desired.recorded.provides().filter(|_| !seen.desired.deleting)
     }
 }
 
@@ -292,7 +291,7 @@ pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
 async fn supervise(shared: &Arc<Shared>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
     if let Some(modules) = shared.modules() {
-        stop.run_until_cancelled(modules.paused().wait_for(Option::is_some)).await;
+        stop.run_until_cancelled(modules.paused().wait_for(|paused| *paused == Some(false))).await;
     }
     let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
     while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {

@@ -62,6 +62,16 @@ impl Supervisor {
         let settled = match sighting {
             Sighting::Gone => return None,
             Sighting::Malformed(bad) => self.refuse((&bad.namespace, &bad.name), bad.generation, &bad.failure()).await,
+            // One that was there before the modules can still be deleted.
+            Sighting::Valid(seen)
+                if self.shared.modules().is_some_and(|it| it.namespace() == seen.id.namespace())
+                    && !seen.desired.deleting =>
+            {
+                let why =
+                    Failure::new("NamespaceOfModules", "this namespace has the releases and Secrets of the modules")
+                        .hint("install the application in another namespace");
+                self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
+            }
             Sighting::Valid(seen) => {
                 let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
                 match self.claim(&seen.id).await {

@@ -262,3 +262,18 @@ async fn b74_a_module_without_its_grant_says_so_in_conditions_events_and_metrics
     })
     .await;
 }
+
+#[tokio::test]
+async fn no_application_is_installed_among_the_modules() {
+    let site = Site::new().await;
+    site.put("modules/db", &module("db", ""));
+    site.stage.publish(&plain("shop", "1.0.0", ""));
+    let id = ApplicationId::new(&site.namespace(), "shop").unwrap();
+    site.stage.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
+    let _operator = site.operator(&[&format!("--watch-namespace={}", id.namespace())]).await;
+    site.until(crd::gvk("Application"), id.namespace(), "shop", |it| {
+        condition(it, "Stalled") == "True/NamespaceOfModules"
+    })
+    .await;
+    site.stage.cluster.delete_application(&id).await.unwrap();
+}

@@ -4,10 +4,9 @@
 //! [`Model`] checks each turn that the scheduler gives. Then the faults end but for one broken module, which must starve
 //! nobody; then that is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one schedule.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, QueueId, Task};
+use barbless_domain::converge::{Found, Graph, Input, ModuleId, Output, Policy, QueueId, Task};
 use barbless_domain::effect::Signal;
 use barbless_domain::event::{Answer, Event};
 use barbless_domain::hook::Stage;
@@ -33,6 +32,8 @@ struct Known {
     needs: Vec<(usize, bool)>,
     in_bundle: bool,
     lacks_crds: bool,
+    /// At some moment it was not to be enabled.
+    may_go: bool,
     enabled: bool,
     present: bool,
     /// It has run since the last decision.
@@ -104,9 +105,9 @@ impl Model {
             && self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, rig))
     }
 
-    pub(super) fn restart(&mut self, graph: &Graph, present: &BTreeSet<ModuleId>) {
+    pub(super) fn restart(&mut self, graph: &Graph, present: &Found) {
         for (known, name) in self.0.iter_mut().zip(NAMES) {
-            (known.turn, known.present) = (None, present.contains(&graph.id(name).unwrap()));
+            (known.turn, known.present) = (None, present.contains_key(&graph.id(name).unwrap()));
         }
     }
 
@@ -168,7 +169,7 @@ impl Model {
                 self.0[own].present = true;
             }
             Order::Delete => {
-                assert!(!self.0[own].enabled, "an enabled module is deleted");
+                assert!(!self.0[own].enabled && self.0[own].may_go, "an enabled module is deleted");
                 assert_eq!(leaving.find(|other| self.depends(*other, own)), None, "{own} goes before its dependant");
             }
             _ => {}
@@ -176,10 +177,18 @@ impl Model {
     }
 }
 
+fn note_who_may_go(rig: &mut Rig) {
+    let mut model = rig.model.take().unwrap();
+    for own in 0..model.0.len() {
+        model.0[own].may_go |= !model.is_to_be_enabled(own, rig);
+    }
+    rig.model = Some(model);
+}
+
 fn disturb(rig: &mut Rig, count: usize) {
     let name = NAMES[..count].get(rig.random.usize(..=count)).unwrap_or(&"global");
     let number = rig.random.u32(..);
-    match rig.random.u8(..9) {
+    match rig.random.u8(..10) {
         0..3 => rig.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
         3 => rig.wish(name, |it| it.desired.settings = json!({"number": number})),
         4 => rig.wish(name, |it| it.desired.settings = json!({"off": number})),
@@ -189,6 +198,7 @@ fn disturb(rig: &mut Rig, count: usize) {
             rig.schedule(name, "all");
         }
         7 => rig.restart(),
+        8 => rig.member(name).hangs = Some("apply"),
         _ => rig.jump(rig.now.after(Duration::from_secs(u64::from(number % 12)))),
     }
 }
@@ -212,6 +222,7 @@ fn schedule(seed: u64, loops: bool) {
         rig.member(NAMES[broken]).fails = Some("apply");
     }
     (rig.model, rig.random, rig.faults) = (Some(model), random.fork(), random.u32(..if loops { 4 } else { 15 }));
+    note_who_may_go(&mut rig);
     for _ in 0..random.usize(1..7) {
         for _ in 0..random.usize(..if loops { 300 } else { 50 }) {
             if !rig.advance() {
@@ -219,7 +230,11 @@ fn schedule(seed: u64, loops: bool) {
             }
         }
         disturb(&mut rig, count);
+        note_who_may_go(&mut rig);
     }
+    // Nothing spins beside a step that takes long.
+    rig.settle();
+    rig.members.iter_mut().for_each(|(_, member)| member.hangs = None);
 
     rig.faults = 0;
     rig.pass(70);

@@ -30,7 +30,7 @@ fn in_one_queue(names: &[&str]) -> Rig {
 }
 
 /// The lines that contain this.
-fn only<'a>(lines: &'a [String], part: &str) -> Vec<&'a str> {
+pub(super) fn only<'a>(lines: &'a [String], part: &str) -> Vec<&'a str> {
     lines.iter().map(String::as_str).filter(|line| line.contains(part)).collect()
 }
 

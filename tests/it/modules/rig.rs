@@ -2,11 +2,11 @@
 //!
 //! Messages between two parties keep their order; which party goes next is drawn from a seed. Time passes only when asked to.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, Scheduler, Wish};
+use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, Provided, Scheduler, Wish};
 use barbless_domain::effect::{Cause, Effect, Signal};
 use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Recorded, Rendered};
 use barbless_domain::hook::{Binding, HookDeclaration, Stage};
@@ -73,6 +73,8 @@ pub(super) struct Member {
     pub(super) hangs: Option<&'static str>,
     /// A trigger whose runs change the values, and how many of them.
     pub(super) changes_values: (&'static str, u32),
+    /// Its enabled component says no beside this module.
+    pub(super) shuns: &'static str,
     pub(super) wish: Wish,
     /// The settings of its release.
     pub(super) released: Option<Value>,
@@ -92,6 +94,8 @@ pub(super) struct Rig {
     /// Of a hundred steps, so many fail.
     pub(super) faults: u32,
     pub(super) paused: bool,
+    /// What applications were told last.
+    pub(super) provided: Provided,
     pub(super) now: Time,
     /// Steps of loops that began, as `module step`.
     pub(super) steps: Vec<String>,
@@ -116,7 +120,7 @@ impl Rig {
         let member = |id| (id, Member { wish: Wish { enabled: None, desired: desired.clone() }, ..Member::default() });
         let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(member).collect();
         let mut rig = Self {
-            scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeSet::new()),
+            scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeMap::new()),
             inputs: VecDeque::new(),
             policy,
             loops,
@@ -125,6 +129,7 @@ impl Rig {
             random: fastrand::Rng::with_seed(1),
             faults: 0,
             paused: true,
+            provided: Provided::default(),
             now: Time(1_000_000),
             steps: Vec::new(),
             model: None,
@@ -147,10 +152,10 @@ impl Rig {
             (member.inbox, member.flying, member.observed) = Default::default();
         }
         let present = self.members.iter().filter(|(_, it)| it.released.is_some() || it.recorded.has_begun());
-        let present = present.map(|(id, _)| *id).collect();
+        let present = present.map(|(id, it)| (*id, it.recorded.provides().map(|it| it.parse().unwrap()))).collect();
         self.scheduler = Scheduler::new(Arc::clone(&self.graph), self.policy, Platform::default(), &present);
         self.inputs = [Input::Configured(self.members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into();
-        self.paused = true;
+        (self.paused, self.provided) = (true, Provided::default());
         if let Some(model) = &mut self.model {
             model.restart(&self.graph, &present);
         }
@@ -254,13 +259,14 @@ impl Rig {
                     self.input(Input::Discovered(ticket, Ok(vec!["global".to_owned(), "old".to_owned()])))
                 }
                 Output::Purge(ticket, _) => self.input(Input::Purged(ticket, Ok(()))),
+                Output::Provide(provided) => self.provided = provided,
                 Output::Pause(paused) => self.paused = paused,
                 Output::Ended(queue, task, failure) if self.model.is_none() => {
                     let (name, detail) = task.describe(&self.graph);
                     self.tasks
                         .push(format!("{queue} {name} {detail}").trim().to_owned() + failure.map_or("", |_| " failed"));
                 }
-                Output::Ended(..) | Output::Decided(_) | Output::Provide(_) => {}
+                Output::Ended(..) | Output::Decided(_) => {}
             }
         }
     }
@@ -332,6 +338,11 @@ impl Rig {
         let effect = member.flying.remove(place);
         let answer = match (self.answer(index, step_of(&effect).unwrap_or("other")), &effect) {
             (failed @ Answer::Failed(_), _) => failed,
+            (_, Effect::CheckEnabled { platform, .. })
+                if platform.modules.contains_key(self.members[index].1.shuns) =>
+            {
+                Answer::Requirements(vec!["not beside that".to_owned()])
+            }
             (_, Effect::Render { .. }) => {
                 Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 })
             }
@@ -365,6 +376,7 @@ impl Rig {
                     installed: None,
                 });
             }
+            "enabled" if member.observed.is_null() => return Answer::Requirements(vec!["no settings".to_owned()]),
             "enabled" => {
                 return Answer::Requirements(member.observed.get("off").map(Value::to_string).into_iter().collect());
             }

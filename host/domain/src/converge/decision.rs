@@ -42,6 +42,8 @@ pub(super) struct Decision {
     unwanted: Vec<Option<String>>,
     /// With the modules that are enabled so far.
     pub(super) platform: Arc<Platform>,
+    /// Those among them that are neither confirmed nor present. They displace no module.
+    pub(super) doubtful: Vec<String>,
     pub(super) verdicts: Vec<Verdict>,
 }
 
@@ -73,7 +75,7 @@ impl Decision {
             unwanted.push(why_not);
         }
         unwanted.reverse();
-        Self { unwanted, platform: Arc::new(platform), verdicts: Vec::new() }
+        Self { unwanted, platform: Arc::new(platform), ..Self::default() }
     }
 
     /// The module that is decided next.
@@ -86,7 +88,7 @@ impl Decision {
         loop {
             let id = self.subject();
             let module = graph.get(id)?;
-            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(graph, module), |why| vec![why]);
+            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(module), |why| vec![why]);
             if reasons.is_empty() {
                 return Some(id);
             }
@@ -94,22 +96,27 @@ impl Decision {
         }
     }
 
-    /// The requirements that are not met, whether the unconfirmed modules turn out to be enabled or not.
-    fn unmet(&self, graph: &Graph, module: &Module) -> Vec<String> {
+    /// The platform without the doubtful modules: what enabled components are asked about.
+    pub(super) fn certain(&self) -> Arc<Platform> {
+        let mut platform = Arc::clone(&self.platform);
+        for name in &self.doubtful {
+            Arc::make_mut(&mut platform).modules.remove(name);
+        }
+        platform
+    }
+
+    /// The requirements that are not met, whether the doubtful modules turn out to be enabled or not.
+    fn unmet(&self, module: &Module) -> Vec<String> {
         let mut unmet = module.requirements.unmet(&self.platform);
         if !unmet.is_empty() {
-            let mut confirmed = Platform::clone(&self.platform);
-            for ((_, other), _) in graph.iter().zip(&self.verdicts).filter(|(_, it)| **it == Verdict::Unconfirmed) {
-                confirmed.modules.remove(&other.name);
-            }
-            let either_way = module.requirements.unmet(&confirmed);
+            let either_way = module.requirements.unmet(&self.certain());
             unmet.retain(|it| either_way.iter().any(|other| other.subject == it.subject));
         }
         unmet.iter().map(ToString::to_string).collect()
     }
 
     /// Takes what the enabled component has against it; nothing if it could not be asked.
-    pub(super) fn answered(&mut self, graph: &Graph, objections: Option<Vec<String>>) {
+    pub(super) fn answered(&mut self, graph: &Graph, objections: Option<Vec<String>>, present: bool) {
         let verdict = match objections {
             Some(reasons) if reasons.is_empty() => Verdict::Enabled,
             Some(reasons) => Verdict::Declined(reasons),
@@ -117,6 +124,9 @@ impl Decision {
         };
         if let Some(module) = graph.get(self.subject()).filter(|_| verdict.against().is_none()) {
             Arc::make_mut(&mut self.platform).modules.insert(module.name.clone(), module.version.clone());
+            if verdict == Verdict::Unconfirmed && !present {
+                self.doubtful.push(module.name.clone());
+            }
         }
         self.verdicts.push(verdict);
     }

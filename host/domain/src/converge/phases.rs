@@ -93,7 +93,7 @@ impl Scheduler {
                 self.give_turn(QueueId::MAIN, Order::Run(self.platform.clone().unwrap_or_default()))
             }
             Phase::DecideEnabled => match self.decision.advance(&self.graph) {
-                Some(_) => self.give_turn(QueueId::MAIN, Order::CheckEnabled(Arc::clone(&self.decision.platform))),
+                Some(_) => self.give_turn(QueueId::MAIN, Order::CheckEnabled(self.decision.certain())),
                 None => {
                     self.decided();
                     let tasks = self.plan();
@@ -124,7 +124,7 @@ impl Scheduler {
 
     /// Puts the decision into force, for all modules at once.
     fn decided(&mut self) {
-        let (Decision { platform, verdicts, .. }, graph) =
+        let (Decision { platform, doubtful, verdicts, .. }, graph) =
             (std::mem::take(&mut self.decision), Arc::clone(&self.graph));
         for ((id, module), verdict) in graph.iter().zip(verdicts) {
             if verdict != self.modules[id.0].verdict {
@@ -138,7 +138,7 @@ impl Scheduler {
             standing.ensured &= standing.is_enabled() || !module.has_crds;
         }
         self.out.push(Output::Decided(Arc::clone(&platform)));
-        self.platform = Some(platform);
+        (self.platform, self.doubtful) = (Some(platform), doubtful);
         self.provide();
     }
 

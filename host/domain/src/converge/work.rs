@@ -108,7 +108,7 @@ impl Scheduler {
             Task::ConvergeModules(reason, phase) => self.converge(reason, phase),
             Task::ModuleEnsureCRDs(_) => self.give_turn(queue, Order::EnsureCrds),
             Task::ModuleDelete(id) => {
-                self.modules[id.0].installed = false;
+                self.modules[id.0].installed = None;
                 self.give_turn(queue, Order::Delete);
             }
             Task::ModuleRun(id) => {
@@ -136,7 +136,9 @@ impl Scheduler {
         match &module.verdict {
             Verdict::Unconfirmed => {
                 let mut before = self.platform.clone().unwrap_or_default();
-                Arc::make_mut(&mut before).modules.retain(|name, _| self.graph.id(name).is_none_or(|other| other < id));
+                Arc::make_mut(&mut before).modules.retain(|name, _| {
+                    !self.doubtful.contains(name) && self.graph.id(name).is_none_or(|other| other < id)
+                });
                 Order::CheckEnabled(before)
             }
             _ if !module.ensured => Order::EnsureCrds,
@@ -191,7 +193,11 @@ impl Scheduler {
         match (task, answer) {
             (Task::ConvergeModules(_, Phase::DecideEnabled), answer) => {
                 let objections = if let Answer::Requirements(reasons) = answer { Some(reasons) } else { None };
-                return self.decision.answered(&self.graph, objections);
+                return self.decision.answered(
+                    &self.graph,
+                    objections,
+                    self.modules[self.decision.subject().0].present,
+                );
             }
             (_, Answer::Failed(failure)) => return self.end(queue, Err(failure)),
             (Task::ConvergeModules(..), _) => return self.begin_decision(),
@@ -213,7 +219,7 @@ impl Scheduler {
             Answer::Requirements(reasons) if reasons.is_empty() => {
                 module.verdict = Verdict::Enabled;
                 // Those that exclude it were given the benefit of the doubt.
-                if module.due && self.has_unmet_requirements() {
+                if self.doubtful.iter().any(|name| name == self.graph.name(id)) {
                     self.request_converge(Reason::EnabledChanged);
                 }
             }
@@ -225,18 +231,13 @@ impl Scheduler {
             _ if !module.ensured => module.ensured = true,
             _ => {
                 (module.due, module.queued) = (false, false);
-                if !std::mem::replace(&mut module.installed, true) {
+                let version = self.graph.get(id).map(|it| it.version.clone());
+                if std::mem::replace(&mut module.installed, version) != module.installed {
                     self.provide();
                 }
                 self.end(queue, Ok(()));
             }
         }
-    }
-
-    fn has_unmet_requirements(&self) -> bool {
-        let platform = self.platform.clone().unwrap_or_default();
-        let mut enabled = self.graph.iter().filter(|(id, _)| self.modules[id.0].is_enabled());
-        enabled.any(|(_, module)| !module.requirements.unmet(&platform).is_empty())
     }
 
     pub(super) fn releases_discovered(&mut self, ticket: Ticket, releases: Result<Vec<String>, Failure>) {

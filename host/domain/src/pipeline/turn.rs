@@ -9,7 +9,7 @@ use super::App;
 use super::answers::failure_of;
 use super::task::{DisableAt, EnableAt, Task};
 use crate::effect::{Cause, Effect, Signal};
-use crate::event::Answer;
+use crate::event::{Answer, Desired};
 use crate::hook::Stage;
 use crate::queue::{Ticket, Time};
 use crate::requirement::Platform;
@@ -171,6 +171,11 @@ impl App {
             Order::CheckEnabled(platform) => {
                 let ticket = self.ticket();
                 progress = Progress::Prelude(ticket);
+                // The component would judge the defaults, and its no uninstalls.
+                if let Some(failure) = self.desired.as_ref().and_then(Desired::without_settings).cloned() {
+                    self.facts.converged("SettingsInvalid", Some(&failure));
+                    return self.end_turn(turn.ticket, Answer::Failed(failure), now, out);
+                }
                 out.push(Effect::CheckEnabled { ticket, platform: Arc::clone(platform) });
             }
             Order::EnsureCrds => {
@@ -241,8 +246,9 @@ impl App {
     }
 
     fn end_turn(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
-        // What failed asks for no turn until there is news: a wish, or a synchronization that has succeeded after all.
-        let rests = matches!(answer, Answer::Failed(_));
+        // What failed or declined asks for no turn until there is news: a wish, or a synchronization that has succeeded.
+        let rests =
+            matches!(answer, Answer::Failed(_)) || matches!(&answer, Answer::Requirements(no) if !no.is_empty());
         out.push(Effect::Signal(Signal::TurnEnded(ticket, answer)));
         self.leave_turn(now, out);
         if rests

@@ -77,3 +77,18 @@ fn a_restored_application_waits_for_its_requirements_and_one_that_was_served_is_
         assert_eq!(world.released.is_none(), version.is_some());
     }
 }
+
+#[test]
+fn a_requirement_that_is_lost_and_met_again_within_a_pause_suspends_nothing() {
+    for (last, suspended) in [(vec![], false), (vec!["y".to_owned()], true)] {
+        let mut world = installed();
+        for event in [Event::Paused(true), Event::Requirements(vec!["x".to_owned()]), Event::Requirements(last)] {
+            world.send(event);
+        }
+        world.settle();
+        assert!(world.take_log().is_empty());
+        world.send(Event::Paused(false));
+        world.settle();
+        assert_eq!(world.take_log().contains(&"Uninstall".to_owned()), suspended);
+    }
+}
