@@ -44,6 +44,9 @@ pub(crate) fn default(definition: &mut Value) {
     json::default(definition, &["spec", "names", "singular"], json!(kind.to_lowercase()));
     json::default(definition, &["spec", "names", "listKind"], json!(format!("{kind}List")));
     json::default(definition, &["spec", "conversion", "strategy"], json!("None"));
+    if let Some(service) = definition.pointer_mut("/spec/conversion/webhook/clientConfig/service") {
+        json::default(service, &["port"], json!(443));
+    }
 }
 
 /// What is wrong with a definition.
@@ -104,10 +107,7 @@ pub(crate) fn validate(definition: &Value) -> Vec<Cause> {
             None => causes.push(Cause::required(format!("{field}.openAPIV3Schema"), "schemas are required")),
         }
     }
-    if text(&["spec", "conversion", "strategy"]) == "Webhook" {
-        let why = "this server converts with strategy None only";
-        causes.push(Cause::forbidden("spec.conversion.strategy", why));
-    }
+    crate::conversion::validate(&definition["spec"]["conversion"], &mut causes);
     causes
 }
 

@@ -35,7 +35,7 @@
 //! # What is not there
 //!
 //! Quotas mean nothing, and roles only with [`Config::rbac`]; MutatingAdmissionPolicies are not served; `exec`,
-//! `attach`, `port-forward` and proxies are not offered; definitions convert with strategy `None` only.
+//! `attach`, `port-forward` and proxies are not offered.
 //!
 //! # Webhooks
 //!
@@ -58,6 +58,7 @@ mod builtin;
 mod catalog;
 mod cel;
 mod controllers;
+mod conversion;
 mod crd;
 mod json;
 mod patch;

@@ -69,7 +69,7 @@ impl Registry {
             return Arc::clone(stored);
         }
         let mut value = stored.value.clone();
-        convert::to(resource, &mut value);
+        convert::to(self, resource, &mut value);
         Arc::new(Stored::new(value, stored.revision))
     }
 

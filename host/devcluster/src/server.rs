@@ -286,17 +286,20 @@ impl Call {
         }
         let verb = self.verb(&target);
         self.shared.count(verb);
-        match verb {
-            "get" => self.get(&resource, &target),
-            "list" => self.list(&resource, &target),
-            "watch" => self.watch(&resource, &target),
-            "create" => self.create(&resource, &target, body).await,
-            "update" => self.update(&resource, &target, body).await,
-            "patch" => self.patch(&resource, &target, body).await,
-            "delete" => self.delete(&resource, &target, body).await,
-            "deletecollection" => self.delete_collection(&resource, &target, body).await,
-            _ => Err(ApiError::method_not_allowed()),
-        }
+        let work = async {
+            match verb {
+                "get" => self.shared.converting(|| self.get(&resource, &target)).await,
+                "list" => self.shared.converting(|| self.list(&resource, &target)).await,
+                "watch" => self.shared.converting(|| self.watch(&resource, &target)).await,
+                "create" => self.create(&resource, &target, body).await,
+                "update" => self.update(&resource, &target, body).await,
+                "patch" => self.patch(&resource, &target, body).await,
+                "delete" => self.delete(&resource, &target, body).await,
+                "deletecollection" => self.delete_collection(&resource, &target, body).await,
+                _ => Err(ApiError::method_not_allowed()),
+            }
+        };
+        crate::conversion::with_memo(work).await
     }
 
     fn verb(&self, target: &Target) -> &'static str {

@@ -29,8 +29,8 @@ use crate::{
     registry::Registry,
 };
 
-/// A review with its objects comes back at most as large as requests may be.
-const ANSWER_BYTES_MAX: usize = 3 * 1024 * 1024;
+/// The answer to a conversion has a whole list.
+const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Services that answer in the process, by namespace and name.
 #[derive(Debug, Default)]
@@ -62,6 +62,7 @@ impl Services {
         document: &Value,
         timeout: Duration,
     ) -> Result<Value, String> {
+        crate::conversion::complete().map_err(|error| error.message)?;
         let place = Place::of(config);
         let address = format!("{}?timeout={}s", place.address, timeout.as_secs());
         let post = |why: String| format!("Post {address:?}: {why}");

@@ -111,7 +111,7 @@ fn operations(rule: &Value, path: &str, causes: &mut Vec<Cause>) {
     one_of(rule, "scope", path, &["*", "Cluster", "Namespaced"], causes);
 }
 
-fn client(config: &Value, path: &str, causes: &mut Vec<Cause>) {
+pub(crate) fn client(config: &Value, path: &str, causes: &mut Vec<Cause>) {
     let given = |field: &str| config.get(field).filter(|value| !value.is_null());
     let (url, service) = (given("url"), given("service"));
     match (url, service) {
@@ -345,7 +345,7 @@ fn binding(object: &Value) -> Vec<Cause> {
     causes
 }
 
-fn versions(given: &[Value], path: &str, causes: &mut Vec<Cause>) {
+pub(crate) fn versions(given: &[Value], path: &str, causes: &mut Vec<Cause>) {
     if given.is_empty() {
         causes.push(Cause::required(path, "must specify one of v1, v1beta1"));
         return;

@@ -1,29 +1,40 @@
 //! Conversion between the versions of one kind.
 //!
-//! Custom kinds convert by name only (strategy None). Two built-in kinds are served in two shapes: HorizontalPodAutoscaler
+//! Custom kinds convert by name, or by their webhook. Two built-in kinds are served in two shapes: HorizontalPodAutoscaler
 //! (stored as v2) and Event (stored as core/v1).
 
 use serde_json::{Value, json};
 
+use super::Registry;
 use crate::{
     catalog::Resource,
+    conversion,
     crd::structural,
     json::{at, list, remove, set, text},
+    status::ApiError,
 };
 
 /// Turns an object of any version into the version of this resource.
-pub(super) fn to(resource: &Resource, value: &mut Value) {
-    to_version(resource, &resource.api_version(), value);
+pub(super) fn to(registry: &Registry, resource: &Resource, value: &mut Value) {
+    to_version(registry, resource, &resource.api_version(), value);
 }
 
-/// Turns an object of this resource into the version that is stored.
-pub(super) fn to_storage(resource: &Resource, value: &mut Value) {
-    to_version(resource, &resource.storage_api_version, value);
+/// Turns an object of this resource into the version that is stored; fails if a webhook has to be asked first.
+pub(super) fn to_storage(registry: &Registry, resource: &Resource, value: &mut Value) -> Result<(), ApiError> {
+    to_version(registry, resource, &resource.storage_api_version, value);
+    if conversion::definition(registry, resource).is_some() {
+        // For the answer: what is stored cannot be tried again.
+        to(registry, resource, &mut value.clone());
+    }
+    conversion::complete()
 }
 
-fn to_version(resource: &Resource, api_version: &str, value: &mut Value) {
+fn to_version(registry: &Registry, resource: &Resource, api_version: &str, value: &mut Value) {
     if text(value, &["apiVersion"]) == api_version {
         return;
+    }
+    if let Some(definition) = conversion::definition(registry, resource) {
+        return conversion::convert(definition, api_version, value);
     }
     match (resource.kind.as_str(), api_version) {
         ("Event", "v1") if resource.custom.is_none() => rename(value, false),

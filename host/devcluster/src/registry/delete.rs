@@ -189,7 +189,7 @@ impl Registry {
             // What watchers are told is its last state in the store.
             new = old.clone();
         }
-        convert::to_storage(resource, &mut new);
+        convert::to_storage(self, resource, &mut new)?;
         let write = if removed { Write::Delete(new) } else { Write::Put(new) };
         let Ok((written, ticket)) = self.store.commit(&resource.table, &key, Expect::Revision(stored.revision), write)
         else {

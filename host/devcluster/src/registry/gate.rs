@@ -26,7 +26,7 @@ impl Registry {
     /// An object in the version of a resource.
     pub(crate) fn converted(&self, resource: &Resource, object: &Value) -> Value {
         let mut object = object.clone();
-        convert::to(resource, &mut object);
+        convert::to(self, resource, &mut object);
         object
     }
 

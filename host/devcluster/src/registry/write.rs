@@ -360,7 +360,7 @@ impl Registry {
             return Ok(Outcome { object, created: true, removed: false, warnings, ticket: Ticket::done() });
         }
         check_size(resource, &object)?;
-        convert::to_storage(resource, &mut object);
+        convert::to_storage(self, resource, &mut object)?;
         let written = self.store.commit(&resource.table, &key, Expect::Absent, Write::Put(object));
         let (stored, ticket) = written.map_err(|_| ApiError::already_exists(resource.about(), name, false))?;
         self.after_write(&resource.table, &stored, false);
@@ -671,7 +671,7 @@ impl Registry {
         if removed {
             new = stored.value.clone();
         }
-        convert::to_storage(resource, &mut new);
+        convert::to_storage(self, resource, &mut new)?;
         let write = if removed { Write::Delete(new) } else { Write::Put(new) };
         let Ok((stored, ticket)) = self.store.commit(&resource.table, &key, Expect::Revision(stored.revision), write)
         else {

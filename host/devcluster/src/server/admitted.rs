@@ -32,14 +32,19 @@ impl Call {
         let user = self.user()?;
         // Rights are given like objects are admitted: with the object in sight.
         let rights = self.shared.authority.enforced && subject.resource.group == "rbac.authorization.k8s.io";
-        if !rights && !Hooks::configured(registry) && !policies::configured(registry) {
+        let converts = crate::conversion::definition(registry, subject.resource).is_some();
+        if !rights && !converts && !Hooks::configured(registry) && !policies::configured(registry) {
             return run(None);
         }
         let gate = Gate::new(random_suffix());
         let mut warnings = Vec::new();
         for _ in 0..ROUNDS_MAX {
             let outcome = run(Some(&gate));
-            let Some(question) = gate.question() else {
+            let question = gate.question();
+            if self.shared.ask_converters().await? {
+                continue;
+            }
+            let Some(question) = question else {
                 return outcome.map(|mut outcome| {
                     outcome.warnings.append(&mut warnings);
                     outcome
@@ -63,17 +68,26 @@ impl Call {
                 dry_run,
                 options: self.options_object(),
             };
-            if question.phase == Phase::Validate {
-                let (object, old) = (question.object.as_ref(), question.old.as_ref());
-                policies::check(registry, &attributes, object, old, &mut warnings)?;
-            }
-            let answer = match Hooks::of(registry, &attributes) {
-                Some(hooks) => {
-                    hooks.ask(registry, &self.shared.services, &attributes, &question, &mut warnings).await?
+            let warned = warnings.len();
+            let asking = async {
+                if question.phase == Phase::Validate {
+                    let (object, old) = (question.object.as_ref(), question.old.as_ref());
+                    policies::check(registry, &attributes, object, old, &mut warnings)?;
                 }
-                None => question.object.clone(),
+                match Hooks::of(registry, &attributes) {
+                    Some(hooks) => {
+                        hooks.ask(registry, &self.shared.services, &attributes, &question, &mut warnings).await
+                    }
+                    None => Ok(question.object.clone()),
+                }
             };
-            gate.answer(&question, answer);
+            let answer = asking.await;
+            // A webhook or a policy may want to see another version.
+            if self.shared.ask_converters().await? {
+                warnings.truncate(warned);
+            } else {
+                gate.answer(&question, answer?);
+            }
         }
         Err(ApiError::modified(subject.resource.about(), subject.name))
     }

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Call, Shared, accept, accept::Format, page, request::Target, table};
 use crate::{
     catalog::Resource,
-    json,
+    conversion, json,
     selector::Selector,
     status::{ApiError, Cause},
     store::{Change, Stored},
@@ -147,9 +147,7 @@ impl Watcher {
             } else {
                 match self.shared.registry.store.changes(&self.resource.table, self.cursor, BATCH_MAX) {
                     Ok((changes, complete)) => {
-                        for change in &changes {
-                            self.push_change(change);
-                        }
+                        self.push_changes(&changes).await;
                         self.cursor = complete;
                     }
                     Err(expired) => {
@@ -183,7 +181,7 @@ impl Watcher {
                         self.end_bookmark_sent |= now >= last_bookmark;
                         self.next_bookmark = now + BOOKMARK_EVERY;
                         if self.bookmarks && self.cursor <= current {
-                            self.catch_up_for_bookmark();
+                            self.catch_up_for_bookmark().await;
                         }
                     }
                 }
@@ -192,15 +190,15 @@ impl Watcher {
     }
 
     /// A bookmark promises that everything before it was sent, so what came meanwhile goes first.
-    fn catch_up_for_bookmark(&mut self) {
+    async fn catch_up_for_bookmark(&mut self) {
         if let Ok((changes, complete)) =
             self.shared.registry.store.changes(&self.resource.table, self.cursor, BATCH_MAX)
         {
-            for change in &changes {
-                self.push_change(change);
-            }
+            self.push_changes(&changes).await;
             self.cursor = complete;
-            self.push_bookmark(false);
+            if !self.over {
+                self.push_bookmark(false);
+            }
         }
     }
 
@@ -218,13 +216,32 @@ impl Watcher {
         out.into()
     }
 
+    async fn push_changes(&mut self, changes: &[Change]) {
+        let concerns = |change: &&Change| {
+            self.namespace.as_ref().is_none_or(|namespace| *namespace == change.key.0)
+                && self.selector.single_name().is_none_or(|name| name == change.key.1)
+        };
+        let changes: Vec<&Change> = changes.iter().filter(concerns).collect();
+        let before = (self.frames.len(), self.table_header);
+        let pushing = async {
+            // The second round finds in the memo what the first has noted.
+            loop {
+                changes.iter().for_each(|change| self.push_change(change));
+                let asked = self.shared.ask_converters().await;
+                if matches!(asked, Ok(false)) {
+                    return;
+                }
+                self.frames.truncate(before.0);
+                self.table_header = before.1;
+                if let Err(error) = asked {
+                    return self.fail(&error);
+                }
+            }
+        };
+        conversion::with_memo(pushing).await;
+    }
+
     fn push_change(&mut self, change: &Change) {
-        if self.namespace.as_ref().is_some_and(|namespace| *namespace != change.key.0) {
-            return;
-        }
-        if self.selector.single_name().is_some_and(|name| name != change.key.1) {
-            return;
-        }
         let registry = Arc::clone(&self.shared.registry);
         let new = registry.view(&self.resource, &change.new);
         if self.selector.is_empty() {

@@ -324,7 +324,7 @@ impl Call {
         let (objects, _) = self.registry().store.list(&resource.table, target.namespace.as_deref());
         let mut deleted = Vec::new();
         for stored in objects {
-            let object = self.registry().view(resource, &stored);
+            let object = self.shared.converting(|| Ok(self.registry().view(resource, &stored))).await?;
             if !selector.matches(&object.value) {
                 continue;
             }
