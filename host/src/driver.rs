@@ -42,6 +42,7 @@ pub(crate) mod settings;
 pub mod shown;
 mod spans;
 pub(crate) mod trial;
+pub(crate) mod webhooks;
 
 pub(crate) use hooks::{hint_of, in_namespace};
 pub use instance::{Instance, Services};
@@ -188,7 +189,7 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
 pub(crate) async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
     let (events, _) = mpsc::channel(1);
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
-    // JOIN(webhooks): unregister.
+    webhooks::unregister(&context).await?;
     match Box::pin(release::uninstall(&context, true, &CancellationToken::new())).await {
         Answer::Failed(failure) => Err(failure),
         _ => Ok(()),
@@ -481,8 +482,11 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             package::check_enabled(&context, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
         }),
         Effect::EnsureCrds { .. } => boxed(async move { done(definitions::ensure(&context).await) }),
-        // JOIN(webhooks): register or unregister, then Answer::Registered(registered).
-        Effect::SetWebhooks { registered, .. } => return Answer::Registered(registered),
+        Effect::SetWebhooks { registered, .. } => boxed(async move {
+            let set =
+                if registered { webhooks::register(&context).await } else { webhooks::unregister(&context).await };
+            set.map_or_else(Answer::Failed, |()| Answer::Registered(registered))
+        }),
         // The loop does these itself.
         Effect::CheckRequirements { .. } | Effect::Signal(_) | Effect::Cancel { .. } | Effect::WriteStatus(_) => {
             return Answer::Done;

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, TrustStore};
+use barbless_domain::webhook::registration::{Endpoint, Origin};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -48,7 +49,12 @@ impl Server {
     ///
     /// # Errors
     /// If the address is taken, a name is not valid, or the Secret can be neither read nor made.
-    pub async fn bind(args: &cli::Https, cluster: &Cluster, namespace: &str) -> Result<Option<Self>, Report> {
+    pub async fn bind(
+        args: &cli::Https,
+        cluster: &Cluster,
+        namespace: &str,
+        modules: bool,
+    ) -> Result<Option<Self>, Report> {
         let cli::Https { secure_listen, webhook_configuration, service_name, tls_san, advertise_address } = args;
         let Some(address) = secure_listen else { return Ok(None) };
         let service = format!("{service_name}.{namespace}.svc");
@@ -65,8 +71,11 @@ impl Server {
         let listener = TcpListener::bind(address).await.map_err(taken)?;
         let address = listener.local_addr().map_err(taken)?;
         let advertised = advertise_address.clone().or_else(|| address.ip().is_loopback().then(|| address.to_string()));
-        let store = TrustStore::new(cluster.clone(), namespace, webhook_configuration.as_deref());
-        let certificates = Arc::new(Certificates::new(store, names));
+        let store = TrustStore::new(cluster.clone(), namespace, webhook_configuration.as_deref()).with_modules(modules);
+        let origin = advertised
+            .as_ref()
+            .map_or(Origin::Service(service_name.clone()), |it| Origin::Url(format!("https://{it}")));
+        let certificates = Arc::new(Certificates::new(store, names, namespace, origin));
         Box::pin(certificates.load()).await?;
         let acceptor = tls::acceptor(certificates.clone()).map_err(|error| Report::of("InternalError", &error))?;
         tracing::info!(%address, "serving HTTPS");
@@ -77,6 +86,12 @@ impl Server {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// How the API server calls the webhooks of modules.
+    #[must_use]
+    pub fn endpoint(&self) -> tokio::sync::watch::Receiver<Endpoint> {
+        self.certificates.endpoint.subscribe()
     }
 
     /// Exports when the certificate in use expires.

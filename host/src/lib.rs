@@ -22,6 +22,7 @@ pub mod https;
 mod inspect;
 pub mod metrics;
 pub mod modules;
+mod nodes;
 pub mod notice;
 pub mod plan;
 mod render;

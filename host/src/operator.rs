@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::catalogue::Catalogue;
+use crate::driver::webhooks::Registrar;
 use crate::driver::{Library, Services};
 use crate::metrics::Metrics;
 use crate::modules::Modules;
@@ -27,6 +28,7 @@ mod fleet;
 mod probes;
 mod supervisor;
 mod surroundings;
+mod webhooks;
 
 pub use config::Config;
 use election::Election;
@@ -49,6 +51,7 @@ pub struct Shared {
     pub catalogue: Catalogue,
     /// The applications.
     pub fleet: Fleet,
+    pub(crate) registrar: Arc<Registrar>,
     fence: Fence,
 }
 
@@ -111,7 +114,9 @@ fn allow_many_connections() {
 
 /// What the HTTPS server of every replica serves.
 fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
-    crate::debug::api::router(Arc::clone(shared)).merge(admission::router(Arc::clone(shared)))
+    crate::debug::api::router(Arc::clone(shared))
+        .merge(admission::router(Arc::clone(shared)))
+        .merge(webhooks::router(Arc::clone(shared)))
 }
 
 impl Operator {
@@ -131,7 +136,7 @@ impl Operator {
             })?,
             None => RunLog::in_memory(),
         };
-        let https = https::Server::bind(&config.https, &cluster, &config.namespace).await?;
+        let https = https::Server::bind(&config.https, &cluster, &config.namespace, config.modules.is_some()).await?;
         config.lease_annotations.extend(https.iter().flat_map(https::Server::lease_annotations));
         if let Some(server) = &https {
             server.export_expiry(&metrics);
@@ -157,7 +162,9 @@ impl Operator {
         });
         let bundles = config.data_dir.as_ref().map(|dir| dir.join("bundles"));
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
-        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, fence });
+        let endpoint = https.as_ref().map(https::Server::endpoint);
+        let registrar = Arc::new(Registrar::new(services.cluster.clone(), &config.namespace, endpoint));
+        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence });
         probes.show(&shared);
         let mut tasks = JoinSet::new();
         tasks.spawn(fleet::watch_applications(Arc::clone(&shared)));

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
-use barbless_domain::limits::{RECORD_DOCUMENTS_BYTES, RUN_RECORDS};
+use barbless_domain::limits::{RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::package::Package;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
@@ -228,6 +228,9 @@ impl State {
     /// Keeps a record of so many bytes; says which had to go for it.
     fn keep(&mut self, kept: Kept) -> Vec<(String, u64)> {
         let (application, id, bytes) = (kept.record.application.clone(), kept.record.id, kept.bytes);
+        // Webhook runs come by the thousand. They are counted apart, and so are those among them that failed.
+        let class_of = |record: &RunRecord| record.is_of_webhook().then(|| record.end.is_ok());
+        let class = class_of(&kept.record);
         self.retired.retain(|it| *it != application);
         let ring = self.rings.entry(application.clone()).or_default();
         // Two runs that end at once may come here in another order than that of their ids.
@@ -235,13 +238,13 @@ impl State {
         ring.records.insert(at, kept);
         ring.bytes += bytes;
         self.bytes += bytes;
+        let alike = |it: &Kept| class_of(&it.record) == class;
         let mut dropped = Vec::new();
+        if ring.records.iter().filter(|it| alike(it)).count() > class.map_or(RUN_RECORDS, |_| WEBHOOK_RECORDS) {
+            dropped.extend(self.drop_first(&application, alike).filter(|_| class.is_none()));
+        }
         // The newest stays, whatever its size: the output of a run is bounded.
-        while self
-            .rings
-            .get(&application)
-            .is_some_and(|it| it.records.len() > RUN_RECORDS || (it.bytes > RING_BYTES && it.records.len() > 1))
-        {
+        while self.rings.get(&application).is_some_and(|it| it.bytes > RING_BYTES && it.records.len() > 1) {
             dropped.extend(self.drop_oldest_of(&application));
         }
         while self.bytes > self.bytes_max.unwrap_or(ALL_BYTES) {
@@ -259,9 +262,14 @@ impl State {
         dropped
     }
 
+    /// Those of webhooks go first.
     fn drop_oldest_of(&mut self, application: &str) -> Option<(String, u64)> {
+        self.drop_first(application, |it| it.record.is_of_webhook()).or_else(|| self.drop_first(application, |_| true))
+    }
+
+    fn drop_first(&mut self, application: &str, which: impl Fn(&Kept) -> bool) -> Option<(String, u64)> {
         let ring = self.rings.get_mut(application)?;
-        let oldest = ring.records.pop_front();
+        let oldest = ring.records.remove(ring.records.iter().position(which)?);
         if let Some(Kept { bytes, .. }) = &oldest {
             ring.bytes -= bytes;
             self.bytes -= bytes;
@@ -352,6 +360,12 @@ impl RunLog {
             Ok(text) => text,
             Err(error) => return (record, Err(RunsError::Encode(error))),
         };
+        // Its input has objects of others, and the disk is not to fall behind because of it.
+        if record.is_of_webhook() {
+            let dropped = self.state().keep(Kept { record: Arc::clone(&record), input: None, bytes: text.len() });
+            self.drop_on_disk(&dropped);
+            return (record, Ok(()));
+        }
         let small = match (&self.disk, &inputs) {
             (None, Some(inputs)) => {
                 size_within(&inputs.input, MEMORY_INPUT_BYTES).map(|bytes| (Arc::clone(&inputs.input), bytes))

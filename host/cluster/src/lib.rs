@@ -33,6 +33,7 @@ mod steady;
 mod trace;
 mod trust;
 mod watch;
+mod webhooks;
 
 #[cfg(test)]
 mod tests;

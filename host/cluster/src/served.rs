@@ -112,6 +112,10 @@ impl Cluster {
             name: name.to_owned(),
         };
         let resource = self.resolve(&target.gvk).await?;
+        // Where it exists, the right to create namespaces is not needed.
+        if let Ok(Some(_)) = self.get(&target).await {
+            return Ok(());
+        }
         match self.create_in(&Target { resource: &resource, object: &target }, "barbless", &object).await {
             Err(error) if error.is_already_exists() => Ok(()),
             created => created.map(drop),

@@ -1,6 +1,9 @@
 //! Where the operator's certificates are kept, and where clients learn to trust them.
 
+use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::webhook::WebhookKind;
+use barbless_domain::webhook::registration::{Endpoint, OPERATOR_LABEL};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::{Stream, StreamExt as _};
@@ -20,6 +23,7 @@ pub struct TrustStore {
     secret: ObjectRef,
     config_map: ObjectRef,
     webhooks: Option<ObjectRef>,
+    modules: bool,
 }
 
 /// Certificates and keys as they are stored.
@@ -49,11 +53,29 @@ impl TrustStore {
     pub fn new(cluster: Cluster, namespace: &str, webhooks: Option<&str>) -> Self {
         Self {
             cluster,
+            modules: false,
             secret: v1("", "Secret", namespace, "barbless-tls"),
             config_map: v1("", "ConfigMap", namespace, "barbless-ca"),
             webhooks: webhooks
                 .map(|name| v1("admissionregistration.k8s.io", "ValidatingWebhookConfiguration", "", name)),
         }
+    }
+
+    /// The same for an operator that may have modules, whose webhooks need the bundle too.
+    #[must_use]
+    pub fn with_modules(self, modules: bool) -> Self {
+        Self { modules, ..self }
+    }
+
+    /// Writes bundle and tokens to the webhooks of modules, where they differ.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn publish_to_modules(&self, endpoint: &Endpoint) -> Result<(), Error> {
+        if self.modules {
+            self.cluster.refresh_webhooks(&endpoint.namespace, Some(endpoint), false).await?;
+        }
+        Ok(())
     }
 
     /// Reads the Secret.
@@ -125,7 +147,12 @@ impl TrustStore {
             spec.names = vec![object.name.clone()];
             self.cluster.watch(spec).boxed()
         });
-        futures::stream::select_all(watches)
+        let of_modules = WebhookKind::ALL.into_iter().filter(|_| self.modules).map(|kind| {
+            let match_labels = vec![(OPERATOR_LABEL.to_owned(), self.secret.namespace.clone())];
+            let labels = Some(LabelSelector { match_labels, ..LabelSelector::default() });
+            self.cluster.watch(WatchSpec { labels, ..WatchSpec::all(kind.gvk(), None) }).boxed()
+        });
+        futures::stream::select_all(watches.chain(of_modules))
             .filter_map(|event| std::future::ready((!matches!(event, WatchEvent::Failed { .. })).then_some(())))
     }
 

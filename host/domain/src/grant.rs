@@ -43,6 +43,7 @@ pub(crate) use object::{has_host_label, is_record};
 pub use patch::check_patch;
 pub use reach::sees;
 use reach::{Place, Wanted};
+pub use webhook::Interception;
 pub(crate) use webhook::tampered;
 
 /// Label that says to which application an object belongs.

@@ -214,7 +214,7 @@ pub const WEBHOOK_RESOURCES: usize = 64;
 pub const WEBHOOK_CONDITIONS: usize = 63;
 /// Bytes of one such condition.
 pub const WEBHOOK_CONDITION_BYTES: usize = 4096;
-/// Requests to the webhooks of one module that are worked on at once.
+/// Requests to the webhooks of one module that are worked on at once; as many again for conversions.
 pub const WEBHOOK_RUNS: usize = 4;
 /// The same with those that wait. More are answered by the failure policy at once.
 pub const WEBHOOK_REQUESTS: usize = 128;
@@ -228,6 +228,10 @@ pub const WEBHOOK_WARNINGS: usize = 16;
 pub const WEBHOOK_LOG_BYTES: u64 = 16 * 1024;
 /// Records of webhook runs kept for one module beside its [`RUN_RECORDS`]; as many again of those that failed.
 pub const WEBHOOK_RECORDS: usize = 50;
+/// How long a list stands in for a snapshot whose watch is not running, in webhook runs.
+pub const WEBHOOK_LIST_AGE: Duration = Duration::from_secs(5);
+/// How long the API server waits for a conversion.
+pub const CONVERSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of the objects that one run converts, unless one alone has more. Longer lists take several runs.
 pub const CONVERSION_BATCH_BYTES: usize = 512 * 1024;
 /// Bytes of all objects of a conversion at any step: twice the largest request.

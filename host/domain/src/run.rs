@@ -527,6 +527,12 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// Whether the run answered the API server.
+    #[must_use]
+    pub fn is_of_webhook(&self) -> bool {
+        matches!(self.trigger, Trigger::Review(_))
+    }
+
     /// How the hook itself ended, whatever the host made of it.
     #[must_use]
     pub fn end_of_hook(&self) -> &RunEnd {

@@ -2,6 +2,12 @@
 //!
 //! Here are what a hook declares, what it is asked and what it may answer. What it may intercept is a matter of its grant.
 
+pub mod conversion;
+pub mod registration;
+pub mod response;
+#[cfg(test)]
+mod tests;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};

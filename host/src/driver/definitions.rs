@@ -14,16 +14,17 @@ use barbless_template as template;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{Context, release};
+use super::{Context, release, webhooks};
 
 /// Creates and updates the definitions of the package in force, and waits until they are established. It can be dropped at
 /// any point.
 pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
     let package = context.instance.current()?;
     let files = Arc::clone(&package.package);
-    let definitions = tokio::task::spawn_blocking(move || read(&files))
+    let mut definitions = tokio::task::spawn_blocking(move || read(&files))
         .await
         .map_err(|error| Failure::new("InternalError", format!("reading crds/: {error}")))??;
+    let conversions = webhooks::Conversions::prepare(context, &package, &mut definitions)?;
     if !definitions.is_empty() {
         let input = PlanInput {
             application: &context.instance.id,
@@ -43,12 +44,14 @@ pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
         // Whoever installed a definition before, the module says from now on what it is.
         options.rules = conflict::take_all(&plan.definitions);
         let applied = context.services.cluster.apply_release(&plan, &options).await;
+        let manager = options.manager.clone();
         drop(options);
         told.await;
         applied.map_err(|error| Failure {
             hint: error.hint().map(str::to_owned),
             ..Failure::new(error.reason(), error.chain())
         })?;
+        Box::pin(conversions.register(context, &manager)).await?;
     }
     Ok(())
 }

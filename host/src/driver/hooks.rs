@@ -91,7 +91,7 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
 }
 
 /// Everything that goes into a run, and the outline of it.
-fn input(
+pub(super) fn input(
     context: &Context,
     package: &LoadedPackage,
     hook: &str,
@@ -466,7 +466,7 @@ pub(crate) fn hint_of(end: &RunEnd) -> Option<String> {
 }
 
 /// Keeps the record of a run, and what a replay of it needs.
-fn record(
+pub(super) fn record(
     context: &Context,
     (package, component): (&LoadedPackage, &LinkedComponent),
     input: &Arc<RunInput>,
@@ -489,7 +489,10 @@ fn record(
         id: 0,
         application: context.instance.id.to_string(),
         hook: input.hook.clone(),
-        trigger: input.trigger.clone(),
+        trigger: match &input.trigger {
+            Trigger::Review(review) => Trigger::Review(Arc::new(review.outline())),
+            trigger => trigger.clone(),
+        },
         attempt: input.attempt,
         component: component.digest.clone(),
         input_digest: outline.digest(&input.hook, &input.trigger, input.attempt, input.now_unix_ms),

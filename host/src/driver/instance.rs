@@ -122,6 +122,9 @@ pub struct Instance {
     pub grants: Grants,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
+    /// Where the webhooks of this module are registered.
+    pub(crate) registrar: Option<Arc<super::webhooks::Registrar>>,
+    pub(super) serving: super::webhooks::Serving,
     /// The uid of its `Application`; without it there are no Events.
     pub uid: Option<String>,
     /// How long it waits.
@@ -224,6 +227,8 @@ impl Instance {
             bundles,
             grants,
             operator_namespace: None,
+            registrar: None,
+            serving: super::webhooks::Serving::default(),
             uid: None,
             intervals: Intervals::default(),
             skip_helm_hooks: false,

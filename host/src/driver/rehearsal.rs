@@ -17,7 +17,7 @@ use std::sync::atomic::AtomicUsize;
 use barbless_cluster::{ForeseenOperation, Observation};
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Desired, Event, Failure};
-use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::pipeline::{self, App};
@@ -197,26 +197,35 @@ async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
-            let name = format!("{}/{}", hook.name, binding.name);
-            let selection = Selection::of(context, &package, hook, binding).await?;
-            let events = selection.observe(context, Sharing::Alone);
-            let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, first_list(events)).await;
-            let objects = first
-                .unwrap_or(Err(Trouble::Silence))
-                .map_err(|trouble| bindings::not_synchronised(&name, &trouble))?;
-            let mut projected = Vec::with_capacity(objects.len());
-            for object in objects {
-                let one = bindings::project(context, &package, &hook.name, binding, &object).await;
-                projected
-                    .push(one.map_err(|why| bindings::not_synchronised(&name, &Trouble::of_filter(&object, &why)))?);
-            }
-            let mut store = SnapshotStore::new(binding);
-            store.replace(projected);
+            let store = listed(context, &package, hook, binding).await?;
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }
     }
     context.instance.data().snapshots = stores;
     Ok(())
+}
+
+/// The snapshot of a binding with what is there now.
+pub(super) async fn listed(
+    context: &Context,
+    package: &Arc<LoadedPackage>,
+    hook: &HookDeclaration,
+    binding: &KubernetesBinding,
+) -> Result<SnapshotStore, Failure> {
+    let name = format!("{}/{}", hook.name, binding.name);
+    let selection = Selection::of(context, package, hook, binding).await?;
+    let events = selection.observe(context, Sharing::Alone);
+    let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, first_list(events)).await;
+    let objects =
+        first.unwrap_or(Err(Trouble::Silence)).map_err(|trouble| bindings::not_synchronised(&name, &trouble))?;
+    let mut projected = Vec::with_capacity(objects.len());
+    for object in objects {
+        let one = bindings::project(context, package, &hook.name, binding, &object).await;
+        projected.push(one.map_err(|why| bindings::not_synchronised(&name, &Trouble::of_filter(&object, &why)))?);
+    }
+    let mut store = SnapshotStore::new(binding);
+    store.replace(projected);
+    Ok(store)
 }
 
 /// The first complete list of a watch, or why there is none.

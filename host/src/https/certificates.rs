@@ -10,6 +10,7 @@ use std::time::Duration;
 use barbless_cluster::TrustStore;
 use barbless_domain::queue::{Backoff, Time};
 use barbless_domain::rotation::{self, Generation};
+use barbless_domain::webhook::registration::{Endpoint, Origin};
 use futures::{FutureExt as _, StreamExt as _};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::pem::PemObject as _;
@@ -50,6 +51,9 @@ struct Issued {
     ca: String,
     certificate: String,
     key: String,
+    /// Behind the tokens in the paths of the modules' webhooks. Each generation hands it on to the next.
+    #[serde(default)]
+    webhook_key: String,
 }
 
 impl Issued {
@@ -70,7 +74,7 @@ impl Issued {
         serving.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
         let certificate = serving.signed_by(&key, &ca)?.pem();
-        Ok(Self { generation, ca: ca.pem(), certificate, key: key.serialize_pem() })
+        Ok(Self { generation, ca: ca.pem(), certificate, key: key.serialize_pem(), webhook_key: String::new() })
     }
 
     /// Nothing if the texts are damaged.
@@ -90,11 +94,20 @@ pub(super) struct Certificates {
     served: watch::Sender<Option<Arc<CertifiedKey>>>,
     /// Of the one that is served; the epoch if there is none.
     pub(super) expires: watch::Sender<Time>,
+    /// With the bundle and the key that are stored.
+    pub(super) endpoint: watch::Sender<Endpoint>,
 }
 
 impl Certificates {
-    pub(super) fn new(store: TrustStore, names: BTreeSet<String>) -> Self {
-        Self { store, names, served: watch::Sender::new(None), expires: watch::Sender::default() }
+    pub(super) fn new(store: TrustStore, names: BTreeSet<String>, namespace: &str, origin: Origin) -> Self {
+        let endpoint = Endpoint { namespace: namespace.to_owned(), origin, bundle: String::new(), key: String::new() };
+        Self {
+            store,
+            names,
+            served: watch::Sender::new(None),
+            expires: watch::Sender::default(),
+            endpoint: watch::Sender::new(endpoint),
+        }
     }
 
     /// Gets the first certificate. That it cannot be published yet does not keep the operator from starting.
@@ -148,13 +161,21 @@ impl Certificates {
             tracing::info!(names = ?generation.names, "issuing a serving certificate");
             kept.push(Issued::new(generation, now)?);
         }
+        let key = match kept.iter().find(|it| !it.webhook_key.is_empty()) {
+            Some(older) => older.webhook_key.clone(),
+            None => barbless_domain::values::digest(&KeyPair::generate()?.serialize_pem().into()),
+        };
+        kept.iter_mut().for_each(|it| it.webhook_key.clone_from(&key));
         let stored = self.store.replace_keys(stored, serde_json::to_vec(&kept)?).await?;
         let served = rotation::to_serve(&facts(&kept), &self.names, now);
         self.served.send_replace(served.and_then(|index| kept.get(index)?.certified()));
         self.expires
             .send_replace(served.and_then(|index| kept.get(index)).map(|it| it.generation.expires).unwrap_or_default());
         let bundle: String = kept.iter().map(|it| it.ca.as_str()).collect();
-        self.store.publish(&bundle).await?;
+        let endpoint = Endpoint { bundle, key, ..self.endpoint.borrow().clone() };
+        self.endpoint.send_replace(endpoint.clone());
+        let for_modules = Box::pin(self.store.publish_to_modules(&endpoint)).await;
+        self.store.publish(&endpoint.bundle).await.and(for_modules)?;
         for issued in &mut kept {
             issued.generation.published.get_or_insert(now);
         }

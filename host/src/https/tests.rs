@@ -30,7 +30,7 @@ async fn replica(cluster: &Cluster) -> (SocketAddr, Serving) {
         tls_san: Vec::new(),
         advertise_address: None,
     };
-    let server = Server::bind(&args, cluster, "default").await.unwrap().unwrap();
+    let server = Server::bind(&args, cluster, "default", false).await.unwrap().unwrap();
     (server.address(), server.spawn(router()))
 }
 
@@ -91,7 +91,12 @@ async fn replicas_share_a_certificate_and_repair_the_secret_and_the_ca_bundle() 
 #[tokio::test]
 async fn a_running_server_rotates_with_an_overlap() {
     let (devcluster, _, store) = cluster().await;
-    let certificates = Arc::new(Certificates::new(store.clone(), ["web.default.svc".to_owned()].into()));
+    let certificates = Arc::new(Certificates::new(
+        store.clone(),
+        ["web.default.svc".to_owned()].into(),
+        "default",
+        Origin::Service("web".to_owned()),
+    ));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
     let acceptor = tls::acceptor(certificates.clone()).unwrap();

@@ -43,6 +43,7 @@ pub struct Process {
     active: Gauge,
     health_seconds: Family<Labels<1>, Histogram>,
     module_tasks: Family<Labels<2>, Counter>,
+    webhook_seconds: Family<Labels<3>, Histogram>,
     requests: Family<Labels<2>, Counter>,
     request_seconds: Family<Labels<1>, Histogram>,
 }
@@ -57,6 +58,7 @@ impl Default for Process {
             active: Gauge::default(),
             health_seconds: Family::new_with_constructor(|| Histogram::new(HEALTH_SECONDS)),
             module_tasks: Family::default(),
+            webhook_seconds: Family::new_with_constructor(|| Histogram::new(REQUEST_SECONDS)),
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(|| Histogram::new(REQUEST_SECONDS)),
         };
@@ -76,6 +78,8 @@ impl Default for Process {
             "Attempts at tasks of the queues of modules",
             all.module_tasks.clone(),
         );
+        let help = "Requests to the webhooks of modules by their result, waiting included";
+        registry.register("barbless_webhook_request_duration_seconds", help, all.webhook_seconds.clone());
         let controller = registry
             .sub_registry_with_prefix("controller_runtime")
             .sub_registry_with_label(("controller".into(), "application".into()));
@@ -132,6 +136,12 @@ impl Process {
             }
         });
         kube::Client::new(service, client.default_namespace())
+    }
+
+    /// A webhook of a module was called.
+    pub(crate) fn webhook_called(&self, module: &str, webhook: &str, result: &str, took: Duration) {
+        let labels = [("module", module), ("webhook", webhook), ("result", result)];
+        self.webhook_seconds.get_or_create(&labels.map(|(name, it)| (name, it.to_owned()))).observe(took.as_secs_f64());
     }
 
     /// An object was judged.

@@ -48,6 +48,7 @@ pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &Cancellation
 /// Writes the Modules. Gives them, and those of which something is in the cluster.
 async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<ModuleId, SeenModule>, Found), Error> {
     let cluster = &shared.services.cluster;
+    shared.registrar.resume().await?;
     cluster.ensure_namespace(&modules.namespace).await?;
     let mut writes = Vec::new();
     for (module, (id, package)) in &modules.packages {
@@ -140,6 +141,7 @@ impl<'a> Conductor<'a> {
         let services = self.shared.services.of(id, &trust, self.platform.subscribe());
         let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
+        instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;
         instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
         (services, instance)

@@ -363,3 +363,17 @@ fn the_digest_follows_every_part_of_the_input() {
         assert_ne!(digest(&other), digest(&first), "{other:?}");
     }
 }
+
+#[test]
+fn webhook_runs_crowd_out_neither_other_runs_nor_their_own_failures() {
+    use barbless_domain::webhook::{Review, WebhookKind};
+    let review = Review { kind: WebhookKind::Validating, binding: "a.b.c".to_owned(), request: ().into() };
+    let answered = RunRecord { trigger: Trigger::Review(Arc::new(review)), ..record("policy") };
+    let log = RunLog::in_memory();
+    let failed = RunRecord { end: RunEnd::TooManyCalls { limit: 1 }, ..answered.clone() };
+    for record in [record("policy"), failed].into_iter().chain(vec![answered; RUN_RECORDS]) {
+        log.add(record, None).1.unwrap();
+    }
+    let kept = log.of("policy");
+    assert_eq!((kept[0].id, kept[1].id, kept.len()), (1, 2, 2 + WEBHOOK_RECORDS));
+}

@@ -216,12 +216,12 @@ impl Watcher {
         out.into()
     }
 
-    async fn push_changes(&mut self, changes: &[Change]) {
+    async fn push_changes(&mut self, changes: &[Arc<Change>]) {
         let concerns = |change: &&Change| {
             self.namespace.as_ref().is_none_or(|namespace| *namespace == change.key.0)
                 && self.selector.single_name().is_none_or(|name| name == change.key.1)
         };
-        let changes: Vec<&Change> = changes.iter().filter(concerns).collect();
+        let changes: Vec<&Change> = changes.iter().map(Arc::as_ref).filter(concerns).collect();
         let before = (self.frames.len(), self.table_header);
         let pushing = async {
             // The second round finds in the memo what the first has noted.

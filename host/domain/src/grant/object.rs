@@ -11,9 +11,9 @@ use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
 
 /// Name and value of the label that the objects of the host itself carry.
-const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
+pub(super) const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
 /// How the names of release records begin.
-const RECORD_PREFIX: &str = "sh.helm.release.v1.";
+pub(super) const RECORD_PREFIX: &str = "sh.helm.release.v1.";
 /// Secrets that are credentials as soon as they exist: the cluster fills them, or believes them.
 const CREDENTIAL_TYPES: [&str; 2] = ["kubernetes.io/service-account-token", "bootstrap.kubernetes.io/token"];
 /// Metadata that the API server sets.
@@ -353,7 +353,7 @@ fn marks(
 }
 
 /// Labels and annotations by which the host, Helm or the cluster decides something.
-fn is_host_mark(key: &str) -> bool {
+pub(super) fn is_host_mark(key: &str) -> bool {
     match key.split_once('/') {
         Some(("kubernetes.io", name)) => name.starts_with("service-account."),
         Some((domain, _)) => domain == "meta.helm.sh" || is_host_domain(domain),

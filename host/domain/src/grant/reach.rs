@@ -39,16 +39,19 @@ impl<'a> Wanted<'a> {
     }
 
     pub(super) fn is_in(&self, grant: &Grant) -> bool {
+        grant
+            .permissions
+            .iter()
+            .any(|line| self.has_kind(line) && self.has_place(grant, line) && self.has_name(grant, line))
+    }
+
+    pub(super) fn has_kind(&self, line: &Permission) -> bool {
         let wildcard = !kinds::gives_rights(self.gvk);
         let listed =
             |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
-        grant.permissions.iter().any(|line| {
-            line.verbs.contains(&self.verb)
-                && listed(&line.api_groups, &self.gvk.group)
-                && listed(&line.kinds, &self.gvk.kind)
-                && self.has_place(grant, line)
-                && self.has_name(grant, line)
-        })
+        line.verbs.contains(&self.verb)
+            && listed(&line.api_groups, &self.gvk.group)
+            && listed(&line.kinds, &self.gvk.kind)
     }
 
     fn has_place(&self, grant: &Grant, line: &Permission) -> bool {

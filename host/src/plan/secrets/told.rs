@@ -117,6 +117,11 @@ pub(crate) fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &Said
             names.extend(secret.then_some(change.name.as_str()));
         }
     }
+    if let Trigger::Review(review) = &input.trigger {
+        for object in review.objects() {
+            places(object).iter().for_each(|place| place.read(object, &mut |text| search.offer(text)));
+        }
+    }
     // As in a plan: a user is often called as its Secret is.
     search.found.retain(|text| !names.iter().any(|name| name.contains(text.as_str())));
     search.found.into_iter().take(LEARNT_MAX).collect()
