@@ -18,6 +18,19 @@ config:
   platform: {}
   grants: []
 
+# The modules and global hooks of the platform (docs/modules.md). They need grants with `modules` in `config.grants`.
+modules:
+  enabled: false
+  # The folder with modules/ and global-hooks/, read at the start. Modules that it no longer has are removed.
+  path: /modules
+  # A volume source that is mounted there, such as {image: {reference: …}}; none if the operator's image has the folder.
+  volume: {}
+  bundle: Default
+  edition: ""
+  # For the releases of modules; <release namespace>-modules if empty. It stays when the chart is removed.
+  namespace: ""
+  createNamespace: true
+
 # Custom health checks, as the data of argocd-cm (docs/health.md). A change restarts the operator.
 healthChecks: {}
 

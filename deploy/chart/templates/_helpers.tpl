@@ -6,6 +6,10 @@ barbless, and those outside of it are named after the namespace.
 {{ if hasPrefix "barbless" .Release.Namespace }}{{ .Release.Namespace }}{{ else }}barbless.{{ .Release.Namespace }}{{ end }}
 {{- end }}
 
+{{- define "barbless.modulesNamespace" -}}
+{{ .Values.modules.namespace | default (print .Release.Namespace "-modules") }}
+{{- end }}
+
 {{- define "barbless.user" -}}
 system:serviceaccount:{{ .Release.Namespace }}:barbless
 {{- end }}

@@ -55,6 +55,14 @@ spec:
             {{- with .Values.watchNamespace }}
             - --watch-namespace={{ . }}
             {{- end }}
+            {{- if .Values.modules.enabled }}
+            - {{ print "--modules=" .Values.modules.path | quote }}
+            - --modules-namespace={{ include "barbless.modulesNamespace" . }}
+            - {{ print "--bundle=" .Values.modules.bundle | quote }}
+            {{- with .Values.modules.edition }}
+            - {{ print "--edition=" . | quote }}
+            {{- end }}
+            {{- end }}
             {{- if .Values.healthChecks }}
             - --health-config=/etc/barbless/health.yaml
             {{- end }}
@@ -96,6 +104,9 @@ spec:
             - {name: config, mountPath: /etc/barbless, readOnly: true}
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            {{- if and .Values.modules.enabled .Values.modules.volume }}
+            - {name: modules, mountPath: {{ quote .Values.modules.path }}, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -103,6 +114,9 @@ spec:
         - {name: config, configMap: {name: barbless}}
         - {name: data, emptyDir: {sizeLimit: {{ .Values.dataSizeLimit | quote }}}}
         - {name: tmp, emptyDir: {sizeLimit: 1Gi}}
+        {{- if and .Values.modules.enabled .Values.modules.volume }}
+        - {{ merge (dict "name" "modules") .Values.modules.volume | toJson }}
+        {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

@@ -10,6 +10,10 @@ rules:
   - {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls], verbs: [get, list, watch, update]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [barbless-ca], verbs: [get, list, watch, update]}
+  {{- if .Values.modules.enabled }}
+  # The address of the leader.
+  - {apiGroups: [""], resources: [pods], verbs: [get]}
+  {{- end }}
 ---
 {{ include "barbless.binding" (list . "barbless" .Release.Namespace "Role" "barbless") }}
 ---
@@ -48,6 +52,8 @@ rules:
       - applications.deckhouse.io
       - applicationpackages.deckhouse.io
       - applicationpackageversions.deckhouse.io
+      - moduleconfigs.deckhouse.io
+      - modules.deckhouse.io
       - packagerepositories.deckhouse.io
     verbs: [get, list, watch, create, patch]
   {{- end }}
