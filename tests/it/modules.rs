@@ -10,6 +10,7 @@ mod queues;
 mod reach;
 mod rig;
 mod safety;
+mod webhooks;
 
 use barbless_cluster::crd;
 use barbless_domain::converge::Scheduler;
@@ -55,7 +56,11 @@ struct Site {
 
 impl Site {
     async fn new() -> Self {
-        let site = Self { stage: Stage::new().await };
+        Self::on(crate::target::Target::start(barbless_devcluster::Config::default()).await).await
+    }
+
+    async fn on(api: crate::target::Target) -> Self {
+        let site = Self { stage: Stage::on(api).await };
         site.stage.api.alone().await;
         for plural in ["moduleconfigs", "modules"] {
             site.send("DELETE", plural, &json!({})).await.unwrap();

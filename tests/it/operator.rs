@@ -5,7 +5,7 @@
 
 mod admission;
 mod api;
-mod chart;
+pub(crate) mod chart;
 mod debug;
 mod election;
 mod isolation;

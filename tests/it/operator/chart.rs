@@ -13,7 +13,7 @@ use crate::release::chart::Chart;
 use crate::world::root;
 
 /// The chart without `crds/`: on a real control plane all tests share the definitions.
-fn chart(mut values: Value) -> Chart {
+pub(crate) fn chart(mut values: Value) -> Chart {
     values["image"]["repository"] = json!("registry.example.com/barbless");
     let (top, mut chart) = (root().join("deploy/chart"), crate::release::chart::chart());
     let entries = ["", "templates", "files"].into_iter().flat_map(|it| std::fs::read_dir(top.join(it)).unwrap());
@@ -50,6 +50,8 @@ fn the_program_understands_what_the_chart_gives_it() {
         assert_eq!(container["ports"][0]["containerPort"], args.listen.unwrap().port());
         assert_eq!(container["ports"][1]["containerPort"], args.https.secure_listen.unwrap().port());
         assert_eq!(own(objects, "Service")["metadata"]["name"], args.https.service_name);
+        let mounted = container["volumeMounts"].as_array().unwrap().iter().find(|it| it["name"] == "modules");
+        assert_eq!(json!(args.modules), json!(mounted.map(|it| &it["mountPath"])));
         let path = args.config.unwrap();
         let key = path.strip_prefix(container["volumeMounts"][0]["mountPath"].as_str().unwrap()).unwrap();
         let text = own(objects, "ConfigMap")["data"][key.to_str().unwrap()].as_str().unwrap();
@@ -57,6 +59,7 @@ fn the_program_understands_what_the_chart_gives_it() {
         let rules: String = objects.iter().map(|it| it["rules"].to_string()).collect();
         assert!(!["*", "escalate", "bind"].iter().any(|word| rules.contains(word)), "{rules}");
         assert_eq!(rules.contains(r#""resourceNames":["installer"]"#), objects == &most);
+        assert_eq!(rules.contains("mutatingwebhookconfigurations"), objects == &most);
     }
     let alerts: Value = serde_saphyr::from_str(include_str!("../../../deploy/chart/files/alerts.yaml")).unwrap();
     assert_eq!(own(&most, "PrometheusRule")["spec"], alerts);
@@ -66,6 +69,7 @@ fn the_program_understands_what_the_chart_gives_it() {
 fn the_schema_names_what_is_wrong() {
     for (values, place) in [
         (json!({"replicas": 1}), "replicas"),
+        (json!({"modules": {"enabled": true, "namespace": "barbless-system"}}), "modules.namespace"),
         (json!({"watchNamespace": "Shop"}), "watchNamespace"),
         (json!({"config": {"grants": [{"asRequested": true}]}}), "packages"),
     ] {
@@ -79,6 +83,11 @@ type Forbidden = Arc<Mutex<BTreeSet<String>>>;
 
 /// The API as a ServiceAccount of the test's namespace.
 fn as_account(stage: &Stage, name: &str) -> (kube::Client, Forbidden) {
+    let (router, forbidden) = router_as(stage, name);
+    (barbless::app::client_by(router, stage.api.namespace()), forbidden)
+}
+
+pub(crate) fn router_as(stage: &Stage, name: &str) -> (axum::Router, Forbidden) {
     let (user, forbidden) = (format!("system:serviceaccount:{}:{name}", stage.api.namespace()), Forbidden::default());
     let kept = Arc::clone(&forbidden);
     let layer = axum::middleware::from_fn(move |mut request: Request, next: axum::middleware::Next| {
@@ -90,7 +99,7 @@ fn as_account(stage: &Stage, name: &str) -> (kube::Client, Forbidden) {
             answer
         }
     });
-    (barbless::app::client_by(stage.api.router().layer(layer), stage.api.namespace()), forbidden)
+    (stage.api.router().layer(layer), forbidden)
 }
 
 async fn ask(client: &kube::Client, method: &str, path: &str, body: Value) -> Result<Value, String> {
