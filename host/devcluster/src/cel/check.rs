@@ -251,7 +251,10 @@ impl<'s> Checker<'_, 's> {
                     }
                 }
                 let properties = schema.get("properties").and_then(Value::as_object);
-                let found = properties.into_iter().flatten().find(|(key, _)| escape(key).as_deref() == Some(field));
+                // A request is a declared type and no schema: `request.namespace` is not escaped.
+                let declared = name.starts_with("kubernetes.AdmissionRequest");
+                let is_field = |key: &str| if declared { key == field } else { escape(key).as_deref() == Some(field) };
+                let found = properties.into_iter().flatten().find(|(key, _)| is_field(key));
                 match found {
                     Some((_, schema)) => of_schema(schema, &format!("{name}.{field}"), false),
                     None => self.undefined(field, id),
