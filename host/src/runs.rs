@@ -428,15 +428,25 @@ impl RunLog {
     /// The records of an application, oldest first.
     #[must_use]
     pub fn of(&self, application: &str) -> Vec<Arc<RunRecord>> {
-        self.latest(application, usize::MAX)
+        let state = self.state();
+        state
+            .rings
+            .get(application)
+            .into_iter()
+            .flat_map(|ring| &ring.records)
+            .map(|kept| Arc::clone(&kept.record))
+            .collect()
     }
 
-    /// The last so many of them.
+    /// The last so many of them, without those of webhooks.
     #[must_use]
     pub fn latest(&self, application: &str, count: usize) -> Vec<Arc<RunRecord>> {
         let state = self.state();
         let Some(records) = state.rings.get(application).map(|ring| &ring.records) else { return Vec::new() };
-        records.iter().skip(records.len().saturating_sub(count)).map(|kept| Arc::clone(&kept.record)).collect()
+        let newest = records.iter().rev().map(|kept| &kept.record).filter(|it| !it.is_of_webhook());
+        let mut latest = Vec::from_iter(newest.take(count).cloned());
+        latest.reverse();
+        latest
     }
 
     /// What went into a run, if it is in memory: that is where there is no disk, and while it is small.
