@@ -55,6 +55,27 @@ impl Registrar {
         self.endpoint.as_ref().map(|it| it.borrow().clone())
     }
 
+    /// Removes the admission webhooks of a module.
+    pub(crate) async fn withdraw(&self, module: &str) -> Result<(), Error> {
+        for kind in ADMISSION {
+            self.configure(module, kind, None).await?;
+        }
+        Ok(())
+    }
+
+    async fn configure(&self, module: &str, kind: WebhookKind, configuration: Option<Value>) -> Result<(), Error> {
+        let object = kind.object(&configuration_name(&self.namespace, module));
+        match configuration {
+            Some(configuration) => {
+                // Before the write, whose answer may be lost.
+                locked(&self.registered).insert(object.clone());
+                Box::pin(self.cluster.put_webhooks(&object, &configuration)).await
+            }
+            None if self.has(&object) => Box::pin(self.cluster.delete_webhooks(&object)).await,
+            None => Ok(()),
+        }
+    }
+
     fn has(&self, object: &ObjectRef) -> bool {
         locked(&self.registered).contains(object)
     }
@@ -99,32 +120,17 @@ pub(super) async fn register(context: &Arc<Context>) -> Result<(), Failure> {
             [] => None,
             webhooks => Some(endpoint(context)?.configuration(context.instance.id.name(), kind, webhooks)),
         };
-        configure(context, kind, configuration).await?;
+        if let Some(registrar) = &context.instance.registrar {
+            registrar.configure(context.instance.id.name(), kind, configuration).await.map_err(cluster_failure)?;
+        }
     }
     refusal.map_or(Ok(()), Err)
 }
 
 /// Removes the module's webhook configurations. It needs no package.
 pub(super) async fn unregister(context: &Arc<Context>) -> Result<(), Failure> {
-    for kind in ADMISSION {
-        configure(context, kind, None).await?;
-    }
-    Ok(())
-}
-
-async fn configure(context: &Context, kind: WebhookKind, configuration: Option<Value>) -> Result<(), Failure> {
     let Some(registrar) = &context.instance.registrar else { return Ok(()) };
-    let object = kind.object(&configuration_name(&registrar.namespace, context.instance.id.name()));
-    let written = match configuration {
-        Some(configuration) => {
-            // Before the write, whose answer may be lost.
-            locked(&registrar.registered).insert(object.clone());
-            Box::pin(registrar.cluster.put_webhooks(&object, &configuration)).await
-        }
-        None if registrar.has(&object) => Box::pin(registrar.cluster.delete_webhooks(&object)).await,
-        None => Ok(()),
-    };
-    written.map_err(cluster_failure)
+    registrar.withdraw(context.instance.id.name()).await.map_err(cluster_failure)
 }
 
 /// What a webhook gets of a resource, or why nothing. The outer error says that this is not known.

@@ -65,6 +65,10 @@ async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<Modu
     let releases = cluster.module_releases(&modules.namespace).await?;
     let mut present = Found::new();
     for (module, SeenModule { name, desired, .. }) in &seen {
+        // A first installation has ended half-way, or none has begun: no loop would answer its webhooks or remove them.
+        if *module != ModuleId::GLOBAL && desired.recorded.provides().is_none() && !releases.contains(name) {
+            shared.registrar.withdraw(name).await?;
+        }
         let version = if desired.recorded.has_begun() {
             desired.recorded.provides().map(str::to_owned)
         } else if releases.contains(name) {

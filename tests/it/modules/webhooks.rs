@@ -129,6 +129,20 @@ async fn admission_webhooks_stay_within_their_grant_and_go_with_their_module() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_first_installation_that_failed_leaves_no_webhook_behind() {
+    let site = Site::new().await;
+    put_policy(&site, &[]);
+    site.put("modules/policy", &PackageSource::new().with("templates/bad.yaml", "{{ fail `not today` }}"));
+    let operator = site.operator(HTTPS).await;
+    registration(&site, Validating, Value::is_object).await;
+    operator.stop().await;
+    site.configure("policy", json!({"enabled": false})).await;
+    let operator = site.operator(HTTPS).await;
+    registration(&site, Validating, Value::is_null).await;
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_standby_forwards_and_registrations_follow_certificates_and_grants() {
     let site = Site::new().await;
     let (own, here) = (site.stage.api.namespace(), &site.namespace());
