@@ -183,3 +183,6 @@ fn switches(files: &PackageSource, bundle: &str, problems: &mut Vec<Problem>) ->
     }
     switches
 }
+
+#[cfg(test)]
+mod tests;

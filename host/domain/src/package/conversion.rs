@@ -104,3 +104,6 @@ fn steps_of(document: &Document, version: u32) -> Result<Vec<Step>, Vec<Problem>
     }
     if reader.problems.is_empty() { Ok(steps) } else { Err(reader.problems) }
 }
+
+#[cfg(test)]
+mod tests;

@@ -53,6 +53,25 @@ fn settings_are_judged() {
 }
 
 #[test]
+fn a_module_is_enabled_or_disabled_with_a_reason_or_undecided() {
+    let check = |words: &[&str]| {
+        let stores =
+            words.iter().zip((64..).step_by(4)).map(|(word, at)| format!("(i32.store (i32.const {at}) ({word}))"));
+        let export = format!(
+            r#"(func (export "barbless:hooks/check-enabled@0.1.0#check") (param $values i32) (param $len i32) (result i32)
+                {} i32.const 64)"#,
+            stores.collect::<String>()
+        );
+        wait(prepare(&Guest::of("enabled-checker", &export)).why_disabled(&Arc::new(instance()), &json!(7))).answer
+    };
+    let (no, yes, text, len) = ("i32.const 0", "i32.const 1", "local.get $values", "local.get $len");
+    assert_eq!(check(&[no, no]), Ok(None));
+    assert_eq!(check(&[no, yes, text, len]), Ok(Some("7".to_owned())));
+    assert_eq!(check(&[yes, text, len]), Err(CallError::Refused { export: "check-enabled", message: "7".to_owned() }));
+    assert!(matches!(check(&["unreachable"]), Err(CallError::Ended { end: RunEnd::Trap { .. }, .. })));
+}
+
+#[test]
 fn objects_are_projected() {
     let object = json!({"kind": "Pod"});
     let project = |guest: &Guest| wait(prepare(guest).project("hook", "pods", &object)).answer;
