@@ -1,0 +1,3 @@
+name: global
+permissions:
+  - {apiGroups: [""], kinds: [Node], verbs: [watch], cluster: true}

@@ -1,0 +1,3 @@
+# In every bundle.
+priorityClassesEnabled: true
+clusterInfoEnabled: true
