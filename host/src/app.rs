@@ -8,6 +8,7 @@ use barbless_sandbox::{Compiler, Config, Sandbox};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use tower::ServiceBuilder;
 
+use crate::bundle::platform;
 use crate::cli::{Cli, Command};
 use crate::report::{Exit, Report};
 use crate::{build, dev, devcluster, fixtures, history, inspect, plan, render, replay, telemetry};
@@ -19,6 +20,7 @@ use crate::{build, dev, devcluster, fixtures, history, inspect, plan, render, re
 pub fn run(cli: Cli) -> Result<Exit, Report> {
     let _telemetry = telemetry::start(&cli)?;
     match cli.command {
+        Command::Dev(args) if platform::is_platform(&args.package) => runtime()?.block_on(dev::platform::run(&args)),
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
         Command::Operator(args) => runtime()?.block_on(crate::operator::command(&args)),
         Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
@@ -142,12 +144,15 @@ pub fn client_by(router: axum::Router, namespace: &str) -> kube::Client {
 fn build_hooks(args: &crate::cli::Build) -> Result<Exit, Report> {
     let options =
         build::Options { force: args.force, target_dir: args.target_dir.clone(), ..build::Options::default() };
-    let built = if args.crates {
-        build::build_crates(&args.package, &options)
-    } else {
-        build::build_package(&args.package, &options)
+    let folders = match !args.crates && platform::is_platform(&args.package) {
+        true => platform::packages(&args.package)?,
+        false => vec![args.package.clone()],
     };
-    let built = built.map_err(|error| dev::build_report(&error))?;
+    let build = if args.crates { build::build_crates } else { build::build_package };
+    let mut built = Vec::new();
+    for folder in &folders {
+        built.extend(build(folder, &options).map_err(|error| dev::build_report(&error))?);
+    }
     for one in &built {
         let how = if one.skipped { "up to date".to_owned() } else { format!("{:.1} s", one.seconds) };
         print(&format!("{}\t{} bytes\t{}\t{how}\n", one.component.display(), one.bytes, one.digest))?;

@@ -39,7 +39,7 @@ impl Bundles for Folder {
     fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
         let path = self.path.clone();
         Box::pin(async move {
-            match tokio::task::spawn_blocking(move || read(&path)).await {
+            match tokio::task::spawn_blocking(move || platform::read_package(&path)).await {
                 Ok(source) => source.map_err(Failure::from),
                 Err(error) => Err(Failure::new("InternalError", format!("reading the package: {error}"))),
             }

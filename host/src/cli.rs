@@ -46,7 +46,7 @@ pub struct Cli {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a package with a Kubernetes API in this process; no cluster is needed.
+    /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
     /// Run the Applications of a cluster, until it is interrupted.
     Operator(Box<Operator>),
@@ -98,9 +98,9 @@ pub enum Output {
 /// `barbless dev`
 #[derive(Debug, Args)]
 pub struct Dev {
-    /// Folder of the package.
+    /// Folder of the package, or of a platform: one with `modules/`.
     pub package: PathBuf,
-    /// Install, change a setting, delete, report, and end.
+    /// Install, change a setting, delete (of a platform: disable all modules), report, and end.
     #[arg(long)]
     pub once: bool,
     /// Namespace of the application.
@@ -115,6 +115,15 @@ pub struct Dev {
     /// Grant just this (YAML file: `permissions`, optionally `interfaces`), not all that the package asks for.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
+    /// Of a platform: the bundle whose modules are enabled; Default unless given.
+    #[arg(long, value_name = "NAME")]
+    pub bundle: Option<String>,
+    /// Of a platform: its edition.
+    #[arg(long, value_name = "NAME")]
+    pub edition: Option<String>,
+    /// Write a kubeconfig of the cluster to this file; a platform gets a temporary one unless given.
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
     /// Address of the Kubernetes API for kubectl; port 0 takes a free one.
     #[arg(long, env = "BARBLESS_DEV_LISTEN", default_value = "127.0.0.1:0")]
     pub listen: SocketAddr,
@@ -169,7 +178,7 @@ impl Devcluster {
 /// `barbless build`
 #[derive(Debug, Args)]
 pub struct Build {
-    /// Folder of the package.
+    /// Folder of the package, or of a platform: one with `modules/`.
     pub package: PathBuf,
     /// Build even if nothing changed.
     #[arg(long)]

@@ -1,21 +1,22 @@
-//! Looking into the applications of a cluster: the commands, and the inspect API of the operator.
+//! Looking into the applications and modules of a cluster: the commands, and the inspect API of the operator.
 //!
 //! Each view is one JSON document, the same for a command and over the API; tables are made of that document. What the
 //! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use barbless_domain::identity::ApplicationId;
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use serde_json::{Value, json};
 
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
-use crate::report::{Exit, Report};
+use crate::report::{Exit, Report, printable};
 use crate::{app, history};
 
 pub mod api;
 mod auth;
 mod client;
+mod leader;
 mod query;
 mod session;
 mod status;
@@ -27,6 +28,11 @@ pub(crate) use query::Options;
 use query::{Query, Scope, View};
 use session::Session;
 use text::Style;
+
+/// Stands in place of a namespace before the name of a module.
+pub(crate) const MODULE: &str = "module";
+/// How long `skip` waits for the leader to confirm the names of hooks.
+const CONFIRMATION: Duration = Duration::from_secs(10);
 
 type Table = fn(&Value, Style) -> String;
 
@@ -41,8 +47,8 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
         DebugCommand::Status(args) => one(args, View::Status, plain, text::status).await,
         DebugCommand::Why(args) => one(args, View::Why, plain, text::why).await,
         DebugCommand::Tree(args) => one(args, View::Tree, plain, text::tree).await,
-        DebugCommand::Queue(Queue::List(args)) => many(args, View::Queues, plain, text::queues).await,
-        DebugCommand::Queue(Queue::Dump(args)) => many(args, View::Queues, plain, text::tasks).await,
+        DebugCommand::Queue(Queue::List(args)) => queues(args, text::queues).await,
+        DebugCommand::Queue(Queue::Dump(args)) => queues(args, text::tasks).await,
         DebugCommand::Snapshots(args) => {
             one(&args.one, View::Snapshots, Options { hook: args.hook.clone(), ..plain }, text::snapshots).await
         }
@@ -52,13 +58,16 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
             let now = jiff::Timestamp::now().to_string();
             annotate(&args.named, args.output, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
         }
-        DebugCommand::Skip(args) => annotate(&args.named, args.output, |requests| skips(args, requests)).await,
+        DebugCommand::Skip(args) => {
+            Box::pin(confirm_hooks(args)).await?;
+            annotate(&args.named, args.output, |requests| skips(args, requests)).await
+        }
     }
 }
 
 async fn one(args: &One, view: View, options: Options, table: Table) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
-    let scope = Scope::One(session.application(&args.named.application, args.named.namespace.as_deref())?);
+    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
     show(&session, Query { scope, view, options }, &args.format, table).await
 }
 
@@ -66,6 +75,27 @@ async fn many(args: &Many, view: View, options: Options, table: Table) -> Result
     let session = Session::open(&args.connection).await?;
     let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), args.all_namespaces)?;
     show(&session, Query { scope, view, options }, &args.format, table).await
+}
+
+/// Both systems, as far as the user may see them, unless a name or a namespace narrows it.
+async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
+    if args.application.is_some() || args.namespace.is_some() {
+        return many(args, View::Queues, Options::default(), table).await;
+    }
+    let session = Session::open(&args.connection).await?;
+    let options = Options { show_secrets: args.format.show_secrets, ..Options::default() };
+    let (mut items, mut refusals) = (Vec::new(), Vec::new());
+    for scope in [Scope::Modules, session.scope(None, None, args.all_namespaces)?] {
+        match session.ask(&Query { scope, view: View::Queues, options: options.clone() }).await {
+            Ok(document) => items.extend_from_slice(list(&document["items"])),
+            Err(report) if report.exit == Exit::Denied && refusals.is_empty() => refusals.push(report),
+            Err(report) => return Err(report),
+        }
+    }
+    for report in refusals {
+        history::tell(&format!("not all queues are shown: {}", printable(&report.message, false)));
+    }
+    print(&json!({"items": items}), args.format.output, !args.format.no_headers, table)
 }
 
 async fn show(session: &Session<'_>, mut query: Query, format: &Format, table: Table) -> Result<Exit, Report> {
@@ -103,13 +133,14 @@ pub(crate) async fn records(
 }
 
 /// `barbless render NAMESPACE/NAME`
-pub(crate) async fn render(args: &cli::Render, id: ApplicationId) -> Result<Exit, Report> {
+pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Report> {
     let found = async {
         let session = Session::open(&args.connection).await?;
-        session.within(status::application(&session.cluster, &id)).await?;
-        Ok(session)
+        let scope = session.one(name, None)?;
+        session.within(status::application(&session.cluster, &scope)).await?;
+        Ok((session, scope))
     };
-    let session = found.await.map_err(|report: Report| match args.connection.is_given() {
+    let (session, scope) = found.await.map_err(|report: Report| match args.connection.is_given() {
         true => report,
         // It may as well be a mistyped path.
         false => Report::new("NoPackage", "there is no such file or folder")
@@ -118,7 +149,7 @@ pub(crate) async fn render(args: &cli::Render, id: ApplicationId) -> Result<Exit
             .exit(Exit::NotFound),
     })?;
     let options = Options { show_secrets: args.show_secrets, ..Options::default() };
-    let document = session.ask(&Query { scope: Scope::One(id), view: View::Render, options }).await?;
+    let document = session.ask(&Query { scope, view: View::Render, options }).await?;
     match args.output {
         None | Some(Listing::Yaml) => app::print(&text::manifests(&document)?).map(|()| Exit::Ok),
         Some(output) => print(&document, output, true, text::objects),
@@ -127,6 +158,25 @@ pub(crate) async fn render(args: &cli::Render, id: ApplicationId) -> Result<Exit
 
 /// New values of annotations; nothing takes one off.
 type Annotations = BTreeMap<&'static str, Option<String>>;
+
+/// Only the leader knows the hooks. A skip must also work without it: the condition `RequestsAccepted` then tells.
+async fn confirm_hooks(args: &cli::Skip) -> Result<(), Report> {
+    let session = Session::open(&args.named.connection).await?;
+    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
+    for hook in args.hooks.iter().filter(|_| !args.undo) {
+        let options = Options { hook: Some(hook.clone()), tail: Some(0), ..Options::default() };
+        let query = Query { scope: scope.clone(), view: View::Logs, options };
+        match tokio::time::timeout(CONFIRMATION, session.ask(&query)).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(report)) if report.code == leader::NO_SUCH_HOOK => return Err(report),
+            _ => {
+                history::tell("the operator has not confirmed these names; barbless status will show unknown ones");
+                break;
+            }
+        }
+    }
+    Ok(())
+}
 
 fn skips(args: &cli::Skip, requests: Requests) -> Annotations {
     let undo_all = args.undo && args.hooks.is_empty() && !args.delete_hooks;
@@ -152,22 +202,37 @@ async fn annotate(
     change: impl Fn(Requests) -> Annotations + Sync,
 ) -> Result<Exit, Report> {
     let session = Session::open(&named.connection).await?;
-    let id = session.application(&named.application, named.namespace.as_deref())?;
+    let scope = session.one(&named.application, named.namespace.as_deref())?;
+    let id = status::identity(&scope, &session.within(status::application(&session.cluster, &scope)).await?)?;
     let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
-    let annotations = written.await?.ok_or_else(|| not_found(&id))?;
+    let annotations = written.await?.ok_or_else(|| not_found(&scope))?;
     print(
-        &json!({"namespace": id.namespace(), "name": id.name(), "annotations": annotations}),
+        &json!({"namespace": scope.namespace(), "name": id.name(), "annotations": annotations}),
         output,
         true,
         text::annotated,
     )
 }
 
-fn not_found(id: &ApplicationId) -> Report {
-    Report::new("ApplicationNotFound", "there is no such Application")
-        .at(format!("{}/{}", id.namespace(), id.name()))
-        .hint("barbless get -A lists them")
+fn not_found(scope: &Scope) -> Report {
+    let (kind, all) = if scope.has_modules() { ("Module", "module/") } else { ("Application", "-A") };
+    Report::new(&format!("{kind}NotFound"), format!("there is no such {kind}"))
+        .at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
+        .hint(format!("barbless get {all} lists them"))
         .exit(Exit::NotFound)
+}
+
+/// An application, or without a namespace a module, as commands take it.
+pub(crate) fn spelled(namespace: Option<&str>, name: &str) -> String {
+    match namespace {
+        Some(MODULE) => format!("{MODULE}.{name}"),
+        _ => format!("{}/{name}", namespace.unwrap_or(MODULE)),
+    }
+}
+
+/// The same of a document.
+fn subject(document: &Value) -> String {
+    spelled(document["namespace"].as_str(), text_of(&document["name"]))
 }
 
 /// An error of the API server, for the user.

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
+use barbless_devcluster::{DevCluster, Server};
 use barbless_domain::event::Event;
-use barbless_domain::grant::{Grant, Interface, Permission};
+use barbless_domain::grant::{Grant, INSTANCE_LABEL, Interface, Permission};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::OperationResult;
-use barbless_domain::package::{MANIFEST, Manifest};
+use barbless_domain::package::{Manifest, PackageType};
 use barbless_domain::pipeline::App;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_domain::run::{RunEnd, RunRecord};
@@ -35,6 +36,7 @@ use crate::runs::RunLog;
 use crate::ui::Ui;
 
 mod observe;
+pub(crate) mod platform;
 
 /// Version of Kubernetes that the API in this process is like.
 const KUBERNETES_VERSION: &str = "v1.37.0";
@@ -128,16 +130,16 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     // What costs nothing is checked before hooks are built.
     let script = script(&args.package, args.settings.as_deref())?;
     let manifest = manifest(&args.package)?;
+    refuse_module(&manifest, "it runs with the global hooks and the modules that it needs")?;
+    if args.bundle.is_some() || args.edition.is_some() {
+        return Err(Report::new("BadArguments", "--bundle and --edition are for a platform").exit(Exit::Usage));
+    }
     grants(args.grants.as_deref())?;
     crate::health::Assessor::load(&args.health)?;
     let name = args.name.clone().unwrap_or_else(|| default_name(&manifest.name));
     let id = identity(&args.namespace, &name)?;
 
-    let devcluster = devcluster::start(args.data_dir.as_deref(), true).await?;
-    let server = devcluster
-        .serve(args.listen)
-        .await
-        .map_err(|error| Report::of("ListenFailed", &error).hint("give another --listen address, or port 0"))?;
+    let (devcluster, server) = serve(args, args.kubeconfig.as_deref()).await?;
     ui.heading(&format!("{id}: package {} {}", manifest.name, manifest.version));
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
@@ -187,6 +189,19 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     server.shutdown().await;
     devcluster.stop().await;
     exit
+}
+
+/// Starts the Kubernetes API.
+async fn serve(args: &Dev, kubeconfig: Option<&Path>) -> Result<(DevCluster, Server), Report> {
+    let devcluster = devcluster::start(args.data_dir.as_deref(), true).await?;
+    let server = devcluster
+        .serve(args.listen)
+        .await
+        .map_err(|error| Report::of("ListenFailed", &error).hint("give another --listen address, or port 0"))?;
+    if let Some(path) = kubeconfig {
+        devcluster::write_kubeconfig(path, &server.kubeconfig(None))?;
+    }
+    Ok((devcluster, server))
 }
 
 /// Waits until the user, or whoever started this, wants it to end.
@@ -258,15 +273,40 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
 }
 
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
-    let source = bundle::read(package)?;
-    let Some(bytes) = source.get(MANIFEST) else {
+    let source = bundle::platform::read_package(package)?;
+    let Some(file) = source.manifest_file() else {
         return Err(Report::new("ManifestMissing", "there is no package.yaml")
             .at(package.display().to_string())
             .hint("give the folder of a package; a package begins with a package.yaml")
             .exit(Exit::NotFound));
     };
-    let text = String::from_utf8_lossy(bytes);
-    Manifest::parse(MANIFEST, &text).map_err(|problems| Report::from(driver::failure_of(&problems)))
+    let text = String::from_utf8_lossy(source.get(file).unwrap_or_default());
+    Manifest::parse(file, &text).map_err(|problems| Report::from(driver::failure_of(&problems)))
+}
+
+/// For a command that cannot take a module by itself.
+pub(crate) fn refuse_module(manifest: &Manifest, why: &str) -> Result<(), Report> {
+    if manifest.package_type == PackageType::Application {
+        return Ok(());
+    }
+    Err(Report::new("WrongPackageType", format!("{} is a module: {why}", manifest.name))
+        .hint("run barbless dev on the folder that holds modules/; render and test take a single module")
+        .exit(Exit::Usage))
+}
+
+/// The identity of a package that is tried out; a module always has its own name.
+pub(crate) fn identity_of(
+    manifest: &Manifest,
+    namespace: Option<&str>,
+    name: Option<&str>,
+) -> Result<ApplicationId, Report> {
+    let id = match manifest.package_type {
+        PackageType::Application => {
+            ApplicationId::new(namespace.unwrap_or("default"), name.unwrap_or(&default_name(&manifest.name)))
+        }
+        PackageType::Module => ApplicationId::module(namespace.unwrap_or(platform::MODULES_NAMESPACE), &manifest.name),
+    };
+    id.map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Usage))
 }
 
 /// The name of a package as the name of an application: it may be too long for one.
@@ -545,11 +585,15 @@ async fn listed(cluster: &Cluster) -> Result<Vec<ObjectRef>, Report> {
 /// What is there now and was not before, apart from what its resource policy keeps; the garbage collector gets its time.
 async fn leftovers(cluster: &Cluster, before: &BTreeSet<String>) -> Result<Vec<String>, Report> {
     let deadline = Instant::now() + COLLECTION;
+    // Global hooks are never disabled.
+    let of_global = [ApplicationId::MODULE_PREFIX, ApplicationId::GLOBAL].concat();
     loop {
         let mut left = Vec::new();
         for object in listed(cluster).await?.into_iter().filter(|object| !before.contains(&object.to_string())) {
             let live = cluster.get(&object).await.map_err(|error| Report::new(error.reason(), error.chain()))?;
-            if live.is_some_and(|live| !barbless_domain::release::is_kept(&live)) {
+            if live.is_some_and(|live| {
+                !barbless_domain::release::is_kept(&live) && live["metadata"]["labels"][INSTANCE_LABEL] != of_global
+            }) {
                 left.push(object.to_string());
             }
         }
@@ -592,15 +636,25 @@ fn summarise(
         seconds: (begun.elapsed().as_secs_f64() * 1000.0).round() / 1000.0,
         error,
     };
-    match args.output {
-        Output::Json => app::print(&format!("{}\n", serde_json::to_string(&summary).unwrap_or_default()))?,
-        Output::Yaml => app::print(&app::yaml(&summary)?)?,
-        Output::Table => app::print(&table(&summary))?,
+    conclude(args.output, &summary, &table(&summary), result.as_ref().map(|(_, leftovers)| leftovers))
+}
+
+/// Prints the summary of `--once`, and says how the program ends.
+fn conclude(
+    output: Output,
+    summary: &impl Serialize,
+    table: &str,
+    leftovers: Result<&Vec<String>, &Report>,
+) -> Result<Exit, Report> {
+    match output {
+        Output::Json => app::print(&format!("{}\n", serde_json::to_string(summary).unwrap_or_default()))?,
+        Output::Yaml => app::print(&app::yaml(summary)?)?,
+        Output::Table => app::print(table)?,
     }
-    match result {
+    match leftovers {
         Err(report) => Err(report.clone()),
-        Ok((_, leftovers)) if leftovers.is_empty() => Ok(Exit::Ok),
-        Ok((_, leftovers)) => Err(Report::new("LeftOver", format!("still in the cluster: {}", leftovers.join(", ")))
+        Ok(leftovers) if leftovers.is_empty() => Ok(Exit::Ok),
+        Ok(leftovers) => Err(Report::new("LeftOver", format!("still in the cluster: {}", leftovers.join(", ")))
             .hint("delete it in an afterDeleteHelm hook, or list its kind in orphanResources of openapi/values.yaml")),
     }
 }

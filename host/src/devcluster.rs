@@ -27,8 +27,7 @@ pub(crate) async fn command(args: &Devcluster) -> Result<Exit, Report> {
     })?;
     if let Some(path) = &args.kubeconfig {
         let token = args.rbac.then(|| devcluster.admin_token());
-        may_replace(path)?;
-        write_private(path, &server.kubeconfig(token.as_deref()))?;
+        write_kubeconfig(path, &server.kubeconfig(token.as_deref()))?;
     }
     // Whoever started this may read it from a pipe.
     app::print(&format!("{}\n", server.url()))?;
@@ -71,6 +70,12 @@ fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
         Some(dir) => report.at(dir.display().to_string()),
         None => report,
     }
+}
+
+/// Writes the kubeconfig of a development cluster.
+pub(crate) fn write_kubeconfig(path: &Path, text: &str) -> Result<(), Report> {
+    may_replace(path)?;
+    write_private(path, text)
 }
 
 /// Refuses a file with anything but the kubeconfig of an earlier development cluster: other commands read the file of this flag.

@@ -165,8 +165,7 @@ struct Bench {
     grants: Grants,
     services: Arc<Services>,
     devcluster: DevCluster,
-    /// By namespace and name of the application.
-    trials: BTreeMap<(String, String), Arc<Trial>>,
+    trials: BTreeMap<ApplicationId, Arc<Trial>>,
     _platform: watch::Sender<Platform>,
 }
 
@@ -194,17 +193,14 @@ impl Bench {
 
     async fn trial(&mut self, case: &Case) -> Result<Arc<Trial>, Report> {
         let (namespace, name) = &case.application;
-        let namespace = namespace.clone().unwrap_or_else(|| "default".to_owned());
-        let name = name.clone().unwrap_or_else(|| dev::default_name(&self.manifest.name));
-        if let Some(trial) = self.trials.get(&(namespace.clone(), name.clone())) {
+        let id = dev::identity_of(&self.manifest, namespace.as_deref(), name.as_deref())?;
+        if let Some(trial) = self.trials.get(&id) {
             return Ok(Arc::clone(trial));
         }
-        let id = ApplicationId::new(&namespace, &name)
-            .map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Usage))?;
-        let instance = Instance::new(id, Arc::new(Folder::new(&self.package)), self.grants.clone());
+        let instance = Instance::new(id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
         let version = self.manifest.version.to_string();
         let trial = Arc::new(Trial::load(Arc::clone(&self.services), instance, &version).await?);
-        self.trials.insert((namespace, name), Arc::clone(&trial));
+        self.trials.insert(id, Arc::clone(&trial));
         Ok(trial)
     }
 }

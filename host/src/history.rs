@@ -36,7 +36,7 @@ impl Wanted<'_> {
         let names: BTreeSet<&str> = records.iter().map(|record| record.application.as_str()).collect();
         let hint = match names.is_empty() {
             true => "no run is kept yet".to_owned(),
-            false => format!("there are runs of {}", names.into_iter().take(NAMES_MAX).collect::<Vec<_>>().join(", ")),
+            false => format!("there are runs of {}", some_of(names)),
         };
         Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'"))
             .hint(hint)
@@ -45,9 +45,17 @@ impl Wanted<'_> {
 
     fn has(&self, record: &RunRecord) -> bool {
         let (namespace, name) = record.application.split_once('.').unwrap_or(("", &record.application));
+        if let Some((debug::MODULE, wanted)) = self.application.and_then(|wanted| wanted.split_once('/')) {
+            return namespace.is_empty() && (wanted.is_empty() || wanted == name);
+        }
         self.namespace.is_none_or(|wanted| wanted == namespace)
             && self.application.is_none_or(|wanted| wanted.replace('/', ".") == record.application || wanted == name)
     }
+}
+
+/// Names for a hint.
+pub(crate) fn some_of(names: BTreeSet<&str>) -> String {
+    if names.is_empty() { "none".to_owned() } else { Vec::from_iter(names.into_iter().take(NAMES_MAX)).join(", ") }
 }
 
 /// The number of a run, if that is what was typed: names of applications never are whole numbers in our words, because
@@ -149,6 +157,11 @@ fn documents(
             let wanted = Wanted { namespace: selection.namespace.as_deref(), application };
             let mut records = archive.records().map_err(|error| report(&error))?;
             wanted.is_there(&records)?;
+            // Records cannot tell a hook that is not there from one that has not run.
+            let hooks: BTreeSet<&str> = records.iter().filter(|it| wanted.has(it)).map(|it| it.hook.as_str()).collect();
+            if let Some(hook) = options.hook.as_deref().filter(|hook| !hooks.contains(hook)) {
+                tell(&printable(&format!("no hook '{hook}' has run; those that have: {}", some_of(hooks)), false));
+            }
             records.retain(|record| wanted.has(record) && is_selected(record, &options));
             records
         }

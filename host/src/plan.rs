@@ -126,6 +126,10 @@ async fn made(args: &Args) -> Result<Document, Report> {
     // What costs nothing is checked before hooks are built.
     let script = dev::script(&args.package, args.settings.as_deref())?;
     let manifest = dev::manifest(&args.package)?;
+    dev::refuse_module(
+        &manifest,
+        "its plan depends on the global hooks and on other modules, which plan does not run",
+    )?;
     let grants = dev::grants(args.grants.as_deref())?;
     let name = args.name.clone().unwrap_or_else(|| dev::default_name(&manifest.name));
     let id = dev::identity(&args.namespace, &name)?;

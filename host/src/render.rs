@@ -2,6 +2,7 @@
 
 mod chart_files;
 mod given;
+mod global;
 #[cfg(test)]
 mod tests;
 
@@ -12,14 +13,15 @@ use std::time::{Duration, Instant};
 
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::GuestLimits;
-use barbless_domain::package::{MANIFEST, Package};
+use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, Package};
 use barbless_domain::queue::Time;
-use barbless_domain::values::{Patches, Values};
+use barbless_domain::requirement::Platform;
+use barbless_domain::values::{GLOBAL, Patches, Values};
 use barbless_template as template;
 use serde_json::{Map, Value};
 
 use crate::app;
-use crate::bundle;
+use crate::bundle::platform;
 use crate::cli::Render;
 use crate::dev;
 use crate::driver::{self, Seed, View};
@@ -37,8 +39,8 @@ const KUBE_VERSION: &str = "v1.37.0";
 /// # Errors
 /// A report for the user.
 pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
-    if let Some(id) = application(args)? {
-        return app::runtime()?.block_on(crate::debug::render(args, id));
+    if let Some(name) = application(args)? {
+        return app::runtime()?.block_on(crate::debug::render(args, name));
     }
     let rendered = match kind(&args.package)? {
         Kind::Package => package(args)?,
@@ -63,9 +65,10 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
 }
 
 /// The application that is meant. `a/b` can be a path too; one that exists wins unless a flag of a cluster is given.
-fn application(args: &Render) -> Result<Option<ApplicationId>, Report> {
+fn application(args: &Render) -> Result<Option<&str>, Report> {
     let parts = args.package.to_str().and_then(|text| text.split_once('/')).filter(|_| !args.has_local_flags());
-    let id = parts.and_then(|(namespace, name)| ApplicationId::new(namespace, name).ok());
+    let is_name = |(namespace, name)| namespace == crate::debug::MODULE || ApplicationId::new(namespace, name).is_ok();
+    let id = args.package.to_str().filter(|_| parts.is_some_and(is_name));
     if !args.connection.is_given() && args.output.is_none() && !args.show_secrets {
         return Ok(id.filter(|_| !args.package.exists()));
     }
@@ -88,11 +91,14 @@ fn kind(path: &Path) -> Result<Kind, Report> {
     if path.is_file() && path.extension().is_some_and(|extension| extension == "tgz") {
         return Ok(Kind::Chart);
     }
-    if path.join(MANIFEST).is_file() {
+    if path.join(MANIFEST).is_file() || path.join(MODULE_MANIFEST).is_file() {
         return Ok(Kind::Package);
     }
     if path.join("Chart.yaml").is_file() {
         return Ok(Kind::Chart);
+    }
+    if platform::is_platform(path) || platform::around(path).is_some() {
+        return Ok(Kind::Package);
     }
     if !path.exists() {
         return Err(Report::new("NoPackage", "there is no such file or folder")
@@ -106,11 +112,17 @@ fn kind(path: &Path) -> Result<Kind, Report> {
 }
 
 fn package(args: &Render) -> Result<template::Rendered, Report> {
-    let source = bundle::read(&args.package)?;
+    let source = platform::read_package(&args.package)?;
     let package = Package::load(source).map_err(|problems| Report::from(driver::failure_of(&problems)))?;
-    let given = given::settings(args)?;
-    let name = args.name.clone().unwrap_or_else(|| dev::default_name(&package.manifest.name));
-    dev::identity(&args.namespace, &name)?;
+    let mut given = given::settings(args)?;
+    let id = dev::identity_of(&package.manifest, Some(&args.namespace), args.name.as_deref())
+        .map_err(|report| report.hint("give another --name or --namespace"))?;
+    let name = id.name().to_owned();
+    let kube_version = args.kube_version.clone().unwrap_or_else(|| KUBE_VERSION.to_owned());
+    let platform = match id.is_module() {
+        true => global::platform(&args.package, given.remove(GLOBAL), &kube_version)?,
+        false => Platform::default(),
+    };
     let bytes = GuestLimits::default().values_bytes;
     let values = Values::new(Arc::new(package.clone()), Value::Object(given), Patches::default(), None, bytes)
         .map_err(|problems| Report::from(driver::failure_of(&problems)))?;
@@ -121,7 +133,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     let (seed, now_unix_ms) = if args.random { fresh()? } else { (seed(&args.namespace, &name), clock()?) };
     let view = View {
         registry: None,
-        platform: barbless_domain::requirement::Platform::default(),
+        platform,
         values: Value::clone(&values.computed().values),
         settings: Value::clone(&values.computed().settings),
         namespace: args.namespace.clone(),
@@ -130,7 +142,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
         is_install: !args.is_upgrade,
         now: Time(u64::try_from(now_unix_ms).unwrap_or_default()),
         seed: Seed(seed),
-        kube_version: args.kube_version.clone().unwrap_or_else(|| KUBE_VERSION.to_owned()),
+        kube_version,
         api_versions,
     };
     Ok(driver::render_package(&package, view, &template::NoLookup)?)

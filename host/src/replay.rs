@@ -173,8 +173,9 @@ async fn run(
             .exit(Exit::NotFound));
     };
     let instance = &input.instance;
-    let id = ApplicationId::new(&instance.namespace, &instance.name)
-        .map_err(|error| Report::new("BadName", error.to_string()))?;
+    let identify = if instance.is_module { ApplicationId::module } else { ApplicationId::new };
+    let id =
+        identify(&instance.namespace, &instance.name).map_err(|error| Report::new("BadName", error.to_string()))?;
     // A component that lacks an interface does not run at all, so a recorded run had what it imports. Nothing is carried
     // out, so nothing is to be allowed.
     let prepared = sandbox

@@ -15,6 +15,8 @@ use crate::runs::shown;
 pub struct Ui {
     spinner: Option<ProgressBar>,
     last_summary: String,
+    /// Whose lines are being printed, where there are several.
+    subject: String,
 }
 
 impl Ui {
@@ -30,7 +32,7 @@ impl Ui {
             spinner.enable_steady_tick(Duration::from_millis(100));
             spinner
         });
-        Self { spinner, last_summary: String::new() }
+        Self { spinner, last_summary: String::new(), subject: String::new() }
     }
 
     /// A heading.
@@ -41,7 +43,7 @@ impl Ui {
     /// Prints one line. Much of it comes from guests, packages and the cluster: nothing of it may drive the terminal or
     /// look like a line of its own.
     fn line(&self, text: &str) {
-        let text = printable(text, false);
+        let text = format!("{}{}", self.subject, printable(text, false));
         match &self.spinner {
             Some(spinner) => spinner.println(text),
             // Standard error may be closed; nothing depends on it.
@@ -49,6 +51,13 @@ impl Ui {
                 let _ = writeln!(std::io::stderr(), "{text}");
             }
         }
+    }
+
+    /// Prints a notice of one of several modules and applications.
+    pub fn notice_of(&mut self, subject: &str, notice: &Notice) {
+        self.subject = format!("{subject:<20} ");
+        self.notice(notice);
+        self.subject.clear();
     }
 
     /// Prints a notice.

@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
 pub use barbless_domain::module::folder::Folder;
-use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, switch_files};
-use barbless_domain::package::Problem;
+use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, switch_files, with_manifest};
+use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, PackageSource, Problem};
 
 use crate::driver::failure_of;
 use crate::report::{Exit, Report};
@@ -73,6 +74,37 @@ pub(crate) fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
     found.extend(Some(dir.join(GLOBAL_HOOKS)).filter(|path| is_there(path)));
     found.sort();
     Ok(found)
+}
+
+/// Whether a folder is meant as a platform, and not as a package or a chart.
+pub(crate) fn is_platform(dir: &Path) -> bool {
+    let has = |name: &str| dir.join(name).exists();
+    [MODULES, GLOBAL_HOOKS].into_iter().any(has) && ![MANIFEST, MODULE_MANIFEST, "Chart.yaml"].into_iter().any(has)
+}
+
+/// The platform that a folder is a part of, and what the part is called if it has no manifest.
+pub(crate) fn around(folder: &Path) -> Option<(PathBuf, String)> {
+    let folder = folder.canonicalize().ok()?;
+    let (parent, name) = (folder.parent()?, folder.file_name()?.to_str()?);
+    if name == GLOBAL_HOOKS {
+        return Some((parent.to_owned(), ApplicationId::GLOBAL.to_owned()));
+    }
+    Some((parent.parent().filter(|_| parent.ends_with(MODULES))?.to_owned(), name.to_owned()))
+}
+
+/// Reads a package that a command was pointed at. A part of a platform needs no manifest.
+pub(crate) fn read_package(folder: &Path) -> Result<PackageSource, Report> {
+    if is_platform(folder) {
+        return Err(Report::new("NoPackage", "this is a platform, and the command takes one package")
+            .at(folder.display().to_string())
+            .hint("give its global-hooks/ or a folder of its modules/; barbless dev runs all of it")
+            .exit(Exit::Usage));
+    }
+    let source = super::read(folder)?;
+    Ok(match around(folder) {
+        Some((_, name)) => with_manifest(&name, source),
+        None => source,
+    })
 }
 
 /// What cannot be looked at is not taken for absent.

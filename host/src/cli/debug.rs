@@ -18,7 +18,7 @@ pub enum DebugCommand {
     Why(One),
     /// Show the objects of an application with what they own, and their health.
     Tree(One),
-    /// Show the task queues of the operator.
+    /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
     #[command(subcommand)]
     Queue(Queue),
     /// Show the objects that the hooks of an application see.
@@ -83,7 +83,8 @@ pub struct Format {
     /// Leave the headings of tables out.
     #[arg(long)]
     pub no_headers: bool,
-    /// Show what is masked otherwise. The operator asks for the verb `reveal` on `applications/inspect`.
+    /// Show what is masked otherwise. The operator asks for the verb `reveal` on `applications/inspect` or
+    /// `modules/inspect`.
     #[arg(long)]
     pub show_secrets: bool,
 }
@@ -91,7 +92,7 @@ pub struct Format {
 /// An application of a cluster.
 #[derive(Debug, Args)]
 pub struct Named {
-    /// The application.
+    /// The application, or module/NAME.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: String,
     /// Its namespace; that of the context unless given.
@@ -116,7 +117,7 @@ pub struct One {
 /// A command about one application, those of a namespace, or all.
 #[derive(Debug, Args)]
 pub struct Many {
-    /// One application; all of the namespace unless given.
+    /// One application, module/NAME, or module/ for all modules; all applications of the namespace unless given.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
     /// The namespace; that of the context unless given.

@@ -8,19 +8,14 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::run::Sum;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-use super::query::{self, ANSWER_BYTES, Query, ROOT, Scope, View};
+use super::query::{self, Query, ROOT, View};
 use super::status::Reader;
-use super::{auth, not_found};
-use crate::driver::inspect::Inspection;
-use crate::history;
+use super::{auth, leader};
 use crate::https::ClientCertificates;
 use crate::operator::Shared;
-use crate::plan::secrets::Secrets;
 use crate::report::{Exit, Report};
 
 /// Callers that are checked at once: anybody can cause these requests to the API server.
@@ -104,82 +99,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
         return Err(Report::new("NotLeader", format!("{} is not the leader", shared.config.identity))
             .hint("ask the holder of the Lease; during a hand-over, try again in a moment"));
     }
-    let ids: Vec<ApplicationId> = match &query.scope {
-        Scope::One(id) => vec![id.clone()],
-        scope => {
-            let all = shared.fleet.handles().into_iter().map(|(id, _)| id);
-            all.filter(|id| scope.namespace().is_none_or(|namespace| namespace == id.namespace())).collect()
-        }
-    };
-    let of_runs = matches!(query.view, View::Runs | View::Logs);
-    let run = query.options.run.filter(|_| of_runs);
-    let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
-    if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
-        return Err(Report::new("RunNotFound", format!("there is no record of run {run}"))
-            .hint("is it of another namespace? The leader has its own recent runs only; barbless runs lists them")
-            .exit(Exit::NotFound));
-    }
-    let (mut items, mut bytes) = (Vec::new(), 0);
-    for id in &ids {
-        let more = items_of(shared, id, query).await?;
-        bytes += Sum::of(&more).bytes;
-        if bytes > ANSWER_BYTES {
-            return Err(Report::new("AnswerTooLarge", format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))
-                .hint("ask for one application or one hook")
-                .exit(Exit::Usage));
-        }
-        items.extend(more);
-    }
-    if of_runs {
-        items.sort_by_key(|item| item["run"].as_u64());
-        history::keep_tail(&mut items, query.options.tail);
-    }
-    Ok(if run.is_some() && query.view == View::Runs {
-        items.pop().unwrap_or_default()
-    } else {
-        Value::from_iter([("items", items)])
-    })
-}
-
-/// What one application adds to an answer, masked.
-async fn items_of(shared: &Shared, id: &ApplicationId, query: &Query) -> Result<Vec<Value>, Report> {
-    let Query { scope, view, options } = query;
-    let mut inspection = shared.fleet.get(id).and_then(|handle| handle.inspect());
-    let rendered = match &mut inspection {
-        Some(inspection) if *view == View::Render => inspection.render().await,
-        _ => Ok(()),
-    };
-    let secrets = if options.show_secrets {
-        Secrets::shown()
-    } else {
-        inspection.as_ref().map(Inspection::secrets).unwrap_or_default()
-    };
-    // A template can put any value into its error.
-    rendered.map_err(|failure| Report {
-        message: secrets.mask_text(&failure.message),
-        exit: Exit::Failed,
-        ..failure.into()
-    })?;
-    let records = shared.services.runs.of(&id.to_string());
-    // Runs outlive their application for a while.
-    let is_known = inspection.is_some() || !records.is_empty();
-    let records = records.iter().filter(|record| history::is_selected(record, options));
-    let items = match (view, &inspection) {
-        (View::Runs, _) if is_known => records.map(|record| history::run_document(record, None, options)).collect(),
-        (View::Logs, _) if is_known => {
-            records.flat_map(|record| history::log_entries(record, options.show_secrets)).collect()
-        }
-        (View::Queues, Some(it)) => it.queues(),
-        (View::Snapshots, Some(it)) => it.snapshots(options.hook.as_deref(), &secrets),
-        (View::Scheduler, Some(it)) => vec![it.scheduler()],
-        (View::Render, Some(it)) => it.manifests(&secrets),
-        (View::Dump, Some(it)) => vec![it.dump()],
-        _ if matches!(scope, Scope::One(_)) => {
-            return Err(Report { message: "the operator runs no such application".to_owned(), ..not_found(id) });
-        }
-        _ => Vec::new(),
-    };
-    Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
+    leader::document(shared, query).await
 }
 
 #[cfg(test)]

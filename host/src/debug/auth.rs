@@ -7,7 +7,7 @@ use barbless_cluster::{Access, Cluster, User};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 
-use super::query::{Query, Scope};
+use super::query::Query;
 use crate::https::tls;
 use crate::report::{Exit, Report};
 
@@ -32,10 +32,10 @@ pub(super) async fn admit(
     let access = Access {
         verb: "get",
         group: barbless_cluster::crd::GROUP,
-        resource: "applications",
+        resource: if query.scope.has_modules() { "modules" } else { "applications" },
         subresource: "inspect",
         namespace: query.scope.namespace().unwrap_or_default(),
-        name: if let Scope::One(id) = &query.scope { id.name() } else { "" },
+        name: query.scope.name().unwrap_or_default(),
     };
     require(cluster, &user, access).await?;
     if query.options.show_secrets {

@@ -27,12 +27,14 @@ pub(super) struct Query {
     pub(super) options: Options,
 }
 
-/// Which applications. It is what access is checked for, and nothing else selects applications.
+/// Which applications or modules. It is what access is checked for, and nothing else selects any. No scope has both.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Scope {
     All,
     Namespace(String),
     One(ApplicationId),
+    Modules,
+    Module(String),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,9 +111,27 @@ impl Scope {
         Ok(Self::Namespace(namespace.to_owned()))
     }
 
+    pub(super) fn of_module(name: &str) -> Result<Self, Report> {
+        dns_label("module name", name).map_err(|bad| bad_name(&bad))?;
+        Ok(Self::Module(name.to_owned()))
+    }
+
+    pub(super) fn has_modules(&self) -> bool {
+        matches!(self, Self::Modules | Self::Module(_))
+    }
+
+    /// The name, if it is about one.
+    pub(super) fn name(&self) -> Option<&str> {
+        match self {
+            Self::All | Self::Namespace(_) | Self::Modules => None,
+            Self::One(id) => Some(id.name()),
+            Self::Module(name) => Some(name),
+        }
+    }
+
     pub(super) fn namespace(&self) -> Option<&str> {
         match self {
-            Self::All => None,
+            Self::All | Self::Modules | Self::Module(_) => None,
             Self::Namespace(namespace) => Some(namespace),
             Self::One(id) => Some(id.namespace()),
         }
@@ -119,7 +139,9 @@ impl Scope {
 }
 
 pub(super) fn bad_name(bad: &BadName) -> Report {
-    Report::of("BadName", bad).hint("an application is named as NAME or NAMESPACE/NAME").exit(Exit::Usage)
+    Report::of("BadName", bad)
+        .hint("an application is named as NAME or NAMESPACE/NAME, a module as module/NAME")
+        .exit(Exit::Usage)
 }
 
 impl Query {
@@ -128,6 +150,8 @@ impl Query {
             Scope::All => format!("{ROOT}/{}", self.view.as_str()),
             Scope::Namespace(namespace) => format!("{ROOT}/namespaces/{namespace}/{}", self.view.as_str()),
             Scope::One(id) => self.view.path_of_one(id.namespace(), id.name()),
+            Scope::Modules => format!("{ROOT}/modules/{}", self.view.as_str()),
+            Scope::Module(name) => format!("{ROOT}/modules/{name}/{}", self.view.as_str()),
         };
         format!("{path}?{}", serde_urlencoded::to_string(&self.options).expect("all options are scalars"))
     }
@@ -142,12 +166,15 @@ impl Query {
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
         let (scope, view) = match segments[..] {
             ["", view] => (Scope::All, view),
+            ["", "modules", .., "applications"] => return Err(no_route()),
+            ["", "modules", view] => (Scope::Modules, view),
+            ["", "modules", name, view] => (Scope::of_module(name)?, view),
             ["", "namespaces", namespace, view] => (Scope::of_namespace(namespace)?, view),
             ["", "namespaces", namespace, view @ "applications", name]
             | ["", "namespaces", namespace, "applications", name, view] => (one(namespace, name)?, view),
             _ => return Err(no_route()),
         };
-        let fits = |it: &View| it.as_str() == view && (matches!(scope, Scope::One(_)) || !it.needs_name());
+        let fits = |it: &View| it.as_str() == view && (scope.name().is_some() || !it.needs_name());
         let view = View::ALL.into_iter().find(fits).ok_or_else(no_route)?;
         let options = serde_urlencoded::from_str(uri.query().unwrap_or_default());
         Ok(Self { scope, view, options: options.map_err(|error| Report::of("BadQuery", &error).exit(Exit::Usage))? })
@@ -162,6 +189,10 @@ pub(super) fn paths() -> Vec<String> {
             paths.extend(["", "/namespaces/{namespace}"].map(|scope| format!("{ROOT}{scope}/{}", view.as_str())));
         }
         paths.push(view.path_of_one("{namespace}", "{name}"));
+        if view != View::Applications {
+            paths.extend((!view.needs_name()).then(|| format!("{ROOT}/modules/{}", view.as_str())));
+            paths.push(format!("{ROOT}/modules/{{name}}/{}", view.as_str()));
+        }
     }
     paths
 }
@@ -215,6 +246,8 @@ mod tests {
             ("/namespaces/../dump", "BadName"),
             ("/namespaces/a%2Fb/dump", "BadName"),
             ("/namespaces/a/applications/b.c/dump", "BadName"),
+            ("/modules/a.b/runs", "BadName"),
+            ("/modules//runs", "BadName"),
             ("/namespaces/a/render", "NoSuchRoute"),
             ("/namespaces/a/dump?namespace=b", "BadQuery"),
             ("/dump?showSecrets=false&showSecrets=true", "BadQuery"),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::query::{Query, Scope, bad_name};
 use super::status::Reader;
-use super::{client, why};
+use super::{MODULE, client, why};
 use crate::app;
 use crate::cli::Connection;
 use crate::report::{Exit, Report};
@@ -28,8 +28,11 @@ impl<'a> Session<'a> {
         Ok(Self { args, config: Box::new(config), cluster: Cluster::new(client) })
     }
 
-    /// `NAME`, `NAMESPACE/NAME`, or `NAMESPACE.NAME` as logs have it.
-    pub(super) fn application(&self, text: &str, flag: Option<&str>) -> Result<ApplicationId, Report> {
+    /// `NAME`, `NAMESPACE/NAME`, or `NAMESPACE.NAME` as logs have it; or `module/NAME`.
+    pub(super) fn one(&self, text: &str, flag: Option<&str>) -> Result<Scope, Report> {
+        if let Some((MODULE, name)) = text.split_once('/') {
+            return Scope::of_module(name);
+        }
         let (namespace, name) =
             text.split_once(['/', '.']).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
         if let Some(flag) = flag.filter(|flag| *flag != namespace) {
@@ -37,12 +40,13 @@ impl<'a> Session<'a> {
                 .hint("leave --namespace out")
                 .exit(Exit::Usage));
         }
-        ApplicationId::new(namespace, name).map_err(|bad| bad_name(&bad))
+        ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad))
     }
 
     pub(super) fn scope(&self, application: Option<&str>, namespace: Option<&str>, all: bool) -> Result<Scope, Report> {
         match application {
-            Some(text) => self.application(text, namespace).map(Scope::One),
+            Some(text) if text.strip_suffix('/') == Some(MODULE) => Ok(Scope::Modules),
+            Some(text) => self.one(text, namespace),
             None if all => Ok(Scope::All),
             None => Scope::of_namespace(namespace.unwrap_or(&self.config.default_namespace)),
         }

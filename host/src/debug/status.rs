@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use barbless_cluster::crd::{GROUP, VERSION};
-use barbless_cluster::{Cluster, LeaseHolder};
+use barbless_cluster::{Cluster, LeaseHolder, MODULE, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::query::{Query, Scope, View};
-use super::{list, not_found, refusal, tree, why};
+use super::query::{Query, Scope, View, bad_name};
+use super::{list, not_found, refusal, text_of, tree, why};
 use crate::operator::LEASE;
 use crate::plan::secrets::Secrets;
 use crate::report::Report;
@@ -37,14 +36,23 @@ pub(super) enum Operator {
     Unknown(String),
 }
 
-fn gvk() -> Gvk {
-    Gvk { group: GROUP.to_owned(), version: VERSION.to_owned(), kind: "Application".to_owned() }
+fn gvk(scope: &Scope) -> Gvk {
+    crd::gvk(if scope.has_modules() { MODULE } else { "Application" })
 }
 
-/// Not parsed: one that the operator cannot read is still to be shown.
-pub(super) async fn application(cluster: &Cluster, id: &ApplicationId) -> Result<Value, Report> {
-    let object = ObjectRef { gvk: gvk(), namespace: id.namespace().to_owned(), name: id.name().to_owned() };
-    cluster.get(&object).await.map_err(refusal)?.ok_or_else(|| not_found(id))
+/// The one Application or Module of a scope. Not parsed: one that the operator cannot read is still to be shown.
+pub(super) async fn application(cluster: &Cluster, scope: &Scope) -> Result<Value, Report> {
+    let [namespace, name] = [scope.namespace(), scope.name()].map(|part| part.unwrap_or_default().to_owned());
+    cluster.get(&ObjectRef { gvk: gvk(scope), namespace, name }).await.map_err(refusal)?.ok_or_else(|| not_found(scope))
+}
+
+/// Its identity. Only the Module knows the namespace of a module.
+pub(super) fn identity(scope: &Scope, object: &Value) -> Result<ApplicationId, Report> {
+    match scope {
+        Scope::One(id) => Ok(id.clone()),
+        _ => ApplicationId::module(text_of(&object["spec"]["namespace"]), text_of(&object["metadata"]["name"]))
+            .map_err(|bad| bad_name(&bad)),
+    }
 }
 
 impl Reader<'_> {
@@ -55,25 +63,25 @@ impl Reader<'_> {
             true => Secrets::shown(),
             false => Secrets::of(objects, [application]),
         };
-        match (view, scope) {
-            (View::Applications, _) => {
+        match view {
+            View::Applications => {
                 let labels = options.label_selector.as_deref().unwrap_or_default();
                 let objects = match scope {
-                    Scope::One(id) => vec![application(self.cluster, id).await?],
-                    _ => self.cluster.list(&gvk(), scope.namespace(), labels).await.map_err(refusal)?,
+                    Scope::One(_) | Scope::Module(_) => vec![application(self.cluster, scope).await?],
+                    _ => self.cluster.list(&gvk(scope), scope.namespace(), labels).await.map_err(refusal)?,
                 };
                 let items = objects.iter().filter_map(|it| secrets(it, &[]).mask_documents(None, Some(&row(it))).1);
                 Ok(Some(json!({"items": items.collect::<Value>()})))
             }
-            (View::Status, Scope::One(id)) => {
-                let application = application(self.cluster, id).await?;
+            View::Status => {
+                let application = application(self.cluster, scope).await?;
                 let mut document = status(&application);
                 document["operator"] = json!(self.operator().await);
                 Ok(secrets(&application, &[]).mask_documents(None, Some(&document)).1)
             }
-            (View::Tree | View::Why, Scope::One(id)) => {
-                let application = application(self.cluster, id).await?;
-                let mut tree = Box::pin(tree::read(self.cluster, id)).await;
+            View::Tree | View::Why => {
+                let application = application(self.cluster, scope).await?;
+                let mut tree = Box::pin(tree::read(self.cluster, &identity(scope, &application)?)).await;
                 tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
                 let document = match view {
                     View::Tree => json!({"application": row(&application), "objects": tree.roots, "notes": tree.notes}),
@@ -118,14 +126,18 @@ impl Reader<'_> {
     }
 }
 
-/// An Application in a list.
+/// An Application in a list, or a Module, which has no namespace.
 fn row(application: &Value) -> Value {
     let (metadata, spec, status) = (&application["metadata"], &application["spec"], &application["status"]);
+    let (package, version) = match metadata["namespace"].is_string() {
+        true => (&spec["packageName"], &spec["packageVersion"]),
+        false => (&metadata["name"], &spec["version"]),
+    };
     json!({
         "namespace": metadata["namespace"], "name": metadata["name"],
         "created": metadata["creationTimestamp"], "deleted": metadata["deletionTimestamp"],
-        "package": spec["packageName"], "repository": spec["packageRepositoryName"],
-        "version": spec["packageVersion"], "currentVersion": status["currentVersion"]["version"],
+        "package": package, "repository": spec["packageRepositoryName"],
+        "version": version, "currentVersion": status["currentVersion"]["version"],
         "maintenance": spec["maintenance"],
         "state": status["summary"]["state"].as_str().unwrap_or("Unknown"), "message": status["summary"]["message"],
         "ready": list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),

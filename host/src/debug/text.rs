@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{list, text_of};
+use super::{list, subject, text_of};
 use crate::report::{Report, printable};
 use crate::{app, history};
 
@@ -22,8 +22,9 @@ type Column = (&'static str, &'static str);
 const APPLICATION: [Column; 2] = [("NAMESPACE", "/parent/namespace"), ("NAME", "/parent/name")];
 const CONDITION: [Column; 4] =
     [("CONDITION", "/type"), ("STATUS", "/status"), ("REASON", "/reason"), ("MESSAGE", "/message")];
-const TASK: [Column; 6] = [
+const TASK: [Column; 7] = [
     ("TASK", "/name"),
+    ("DETAIL", "/detail"),
     ("HOOK", "/hook"),
     ("STATE", "/state"),
     ("FAILURES", "/failures"),
@@ -35,13 +36,19 @@ fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => printable(text, false),
+        Value::Array(items) if items.iter().all(Value::is_string) => Vec::from_iter(items.iter().map(cell)).join(", "),
         other => printable(&other.to_string(), false),
     }
 }
 
-/// `subject: message`, or the subject alone.
-fn said(subject: &Value, message: &Value) -> String {
-    if text_of(message).is_empty() { cell(subject) } else { format!("{}: {}", cell(subject), cell(message)) }
+/// `subject: message`, or the subject alone. Further lines are marked, so that none can pass for one of ours.
+fn said(subject: &Value, message: &Value, indent: usize) -> String {
+    let lines: Vec<String> = text_of(message).lines().map(|line| printable(line, false)).collect();
+    if lines.is_empty() {
+        cell(subject)
+    } else {
+        format!("{}: {}", cell(subject), lines.join(&format!("\n{:indent$}│ ", "")))
+    }
 }
 
 fn age(since: &Value) -> Option<String> {
@@ -96,7 +103,8 @@ fn sections<const N: usize>(parts: [String; N]) -> String {
 }
 
 fn block(heading: &str, lines: &Value) -> String {
-    let lines: String = list(lines).iter().map(|line| format!("  {}\n", cell(line))).collect();
+    let entry = |text: &Value| Vec::from_iter(text_of(text).lines().map(|line| printable(line, false))).join("\n  │ ");
+    let lines: String = list(lines).iter().map(|text| format!("  {}\n", entry(text))).collect();
     if lines.is_empty() { lines } else { format!("{heading}:\n{lines}") }
 }
 
@@ -122,11 +130,11 @@ pub(super) fn status(it: &Value, style: Style) -> String {
     let tracking = &it["tracking"];
     let remaining = tracking["remaining"].as_u64().filter(|remaining| *remaining > 0);
     let facts = [
-        ("application", format!("{}/{}", cell(&it["namespace"]), cell(&it["name"]))),
+        (if it["namespace"].is_null() { "module" } else { "application" }, printable(&subject(it), false)),
         ("package", format!("{} {}", cell(&it["package"]), cell(&it["version"]))),
         ("installed", cell(&it["currentVersion"])),
-        ("state", said(&it["state"], &it["message"])),
-        ("health", said(&it["health"]["status"], &it["health"]["message"])),
+        ("state", said(&it["state"], &it["message"], 14)),
+        ("health", said(&it["health"]["status"], &it["health"]["message"], 14)),
         ("help", cell(&it["tip"])),
         (
             "generation",
@@ -141,7 +149,7 @@ pub(super) fn status(it: &Value, style: Style) -> String {
         ("maintenance", cell(&it["maintenance"])),
         ("deletion", cell(&it["deletionStep"])),
         ("suspension", cell(&it["suspensionStep"])),
-        ("operator", said(&it["operator"]["state"], &it["operator"]["message"])),
+        ("operator", said(&it["operator"]["state"], &it["operator"]["message"], 14)),
     ];
     let facts = facts.into_iter().chain(list(&it["urls"]).iter().map(|url| ("url", cell(&url["url"]))));
     let runs =
@@ -154,9 +162,13 @@ pub(super) fn status(it: &Value, style: Style) -> String {
 }
 
 pub(super) fn why(it: &Value, _: Style) -> String {
-    let mut chains = format!("{} is {}\n", cell(&it["application"]), said(&it["state"], &it["message"]));
+    let mut chains = format!("{} is {}\n", cell(&it["application"]), said(&it["state"], &it["message"], 0));
     for (depth, link) in list(&it["causes"]).iter().flat_map(|chain| list(chain).iter().enumerate()) {
-        chains.push_str(&format!("{}└─ {}\n", "   ".repeat(depth), said(&link["subject"], &link["message"])));
+        chains.push_str(&format!(
+            "{}└─ {}\n",
+            "   ".repeat(depth),
+            said(&link["subject"], &link["message"], 3 * (depth + 1))
+        ));
     }
     let next = list(&it["next"])
         .iter()
@@ -184,7 +196,8 @@ pub(super) fn tree(document: &Value, style: Style) -> String {
         }
     }
     let mut root = document["application"].clone();
-    root["name"] = json!(format!("Application/{}", text_of(&root["name"])));
+    let kind = if root["namespace"].is_null() { "Module" } else { "Application" };
+    root["name"] = json!(format!("{kind}/{}", text_of(&root["name"])));
     let mut rows = vec![root];
     add(list(&document["objects"]), "", &mut rows);
     let columns = [("OBJECT", "/name"), ("HEALTH", "/state"), ("AGE", "/created"), ("MESSAGE", "/message")];
@@ -193,12 +206,13 @@ pub(super) fn tree(document: &Value, style: Style) -> String {
 
 pub(super) fn queues(document: &Value, style: Style) -> String {
     let heads: Vec<Value> = list(&document["items"]).iter().map(|queue| below(queue, &queue["tasks"][0])).collect();
-    let columns = [&[("QUEUE", "/parent/name"), ("LENGTH", "/parent/length")], &TASK[..]].concat();
-    table(&heads, &columns, &[("DETAIL", "/detail")], style)
+    let columns =
+        [&[("SYSTEM", "/parent/system"), ("QUEUE", "/parent/name"), ("LENGTH", "/parent/length")], &TASK[..]].concat();
+    table(&heads, &columns, &[], style)
 }
 
 pub(super) fn tasks(document: &Value, style: Style) -> String {
-    let columns = [&[("QUEUE", "/parent/name")], &TASK[..], &[("DETAIL", "/detail")]].concat();
+    let columns = [&[("SYSTEM", "/parent/system"), ("QUEUE", "/parent/name")], &TASK[..]].concat();
     table(&nested(document, "tasks"), &columns, &[("HELP", "/error/hint")], style)
 }
 
@@ -225,12 +239,21 @@ pub(super) fn scheduler(document: &Value, style: Style) -> String {
         ("VERSION", "/version"),
         ("STATE", "/state"),
     ];
+    let of_modules = [
+        ("MODULE", "/name"),
+        ("WEIGHT", "/weight"),
+        ("CRITICAL", "/critical"),
+        ("STATE", "/state"),
+        ("WAITS-FOR", "/waitsFor"),
+        ("REASONS", "/reasons"),
+    ];
+    let columns = if document["items"][0]["namespace"].is_null() { &of_modules[..] } else { &columns };
     let unmet = [&APPLICATION[..], &[("UNMET", "/subject"), ("REQUIRED", "/required"), ("ACTUAL", "/actual")]].concat();
     let schedules = [&APPLICATION[..], &[("HOOK", "/hook"), ("SCHEDULE", "/crontab"), ("NEXT", "/next")]].concat();
     sections([
         table(
             list(&document["items"]),
-            &columns,
+            columns,
             &[("LAST-CAUSE", "/lastCause"), ("DRIFT-CHECK", "/nextDriftCheck")],
             style,
         ),
@@ -257,7 +280,18 @@ pub(super) fn manifests(document: &Value) -> Result<String, Report> {
 pub(super) fn annotated(it: &Value, _: Style) -> String {
     let line = |(name, value): (&String, &Value)| {
         let change = if value.is_null() { format!("removed {name}") } else { format!("set {name}={}", cell(value)) };
-        format!("{}/{}: {change}\n", cell(&it["namespace"]), cell(&it["name"]))
+        format!("{}: {change}\n", subject(it))
     };
     it["annotations"].as_object().into_iter().flatten().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn why_breaks_lines_and_marks_them() {
+        let document = json!({"application": "a/b", "state": "Failed", "message": "x\nNext:\u{1b}"});
+        assert_eq!(why(&document, Style { wide: false, headers: true }), "a/b is Failed: x\n│ Next:\\u{1b}\n");
+    }
 }

@@ -27,6 +27,8 @@ const WORKLOADS: [(&str, &str); 7] = [
 const PARALLEL: usize = 8;
 /// Objects of a release that are read, with one request each. A forged record can list any number.
 const OBJECTS: usize = 2000;
+/// Namespaces of a module whose workloads are listed.
+const NAMESPACES: usize = 16;
 /// Levels of owners: a custom resource, a Deployment, a ReplicaSet and a Pod are four.
 const DEPTH: usize = 8;
 
@@ -89,11 +91,14 @@ pub(super) async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
             Err(error) => notes.push(error.chain()),
         }
     }
-    let mut namespaces = std::collections::BTreeSet::from([id.namespace().to_owned()]);
-    let of_roots = roots.iter().filter_map(|root| root["metadata"]["namespace"].as_str());
-    namespaces.extend(of_roots.filter(|namespace| id.may_enter(namespace)).map(str::to_owned));
+    let elsewhere = roots.iter().filter(|it| WORKLOADS.iter().any(|(_, kind)| it["kind"] == *kind));
+    let elsewhere = elsewhere.map(|it| text_of(&it["metadata"]["namespace"])).filter(|it| id.may_enter(it));
+    let namespaces: BTreeSet<&str> = elsewhere.chain([id.namespace()]).collect();
+    if namespaces.len() > NAMESPACES {
+        notes.push(format!("Pods are shown for only {NAMESPACES} of {} namespaces", namespaces.len()));
+    }
     let mut workloads = Vec::new();
-    for namespace in &namespaces {
+    for namespace in namespaces.into_iter().take(NAMESPACES) {
         for (group, kind) in WORKLOADS {
             let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
             match cluster.list(&gvk, Some(namespace), "").await {

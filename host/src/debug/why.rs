@@ -94,7 +94,7 @@ fn diagnose<'a>(
 ) -> (Diagnosis, Option<&'a Node>) {
     let field = |name: &str| text_of(&status[name]).to_owned();
     let mut it = Diagnosis {
-        application: format!("{}/{}", field("namespace"), field("name")),
+        application: super::subject(status),
         state: field("state"),
         message: field("message"),
         tip: field("tip"),
@@ -105,8 +105,15 @@ fn diagnose<'a>(
     let path = worst_path(roots);
     it.objects(&path);
     it.conditions(status);
-    if it.next.is_empty() && it.state != "Ready" {
-        it.suggest(format!("barbless queue dump {}", it.application), "what the operator is doing");
+    match (it.state.as_str(), status["namespace"].is_null()) {
+        _ if !it.next.is_empty() => {}
+        ("Ready", _) => {}
+        (_, false) => it.suggest(format!("barbless queue dump {}", it.application), "what the operator is doing"),
+        ("Disabled", true) => it.suggest("barbless scheduler module/".to_owned(), "which modules are enabled"),
+        (_, true) => {
+            it.suggest(format!("barbless scheduler {}", it.application), "the modules that it waits for");
+            it.suggest("barbless queue dump module/".to_owned(), "what the operator is doing");
+        }
     }
     (it, path.last().copied())
 }
@@ -212,11 +219,11 @@ impl Diagnosis {
 
     fn conditions(&mut self, status: &Value) {
         let application = self.application.clone();
-        let edit = format!(
-            "kubectl edit applications.deckhouse.io {} -n {}",
-            text_of(&status["name"]),
-            text_of(&status["namespace"])
-        );
+        let name = text_of(&status["name"]);
+        let edit = match status["namespace"].as_str() {
+            Some(namespace) => format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"),
+            None => format!("kubectl edit moduleconfigs.deckhouse.io {name}"),
+        };
         let mut reasons = std::collections::BTreeSet::new();
         for condition in list(&status["conditions"]) {
             let [kind, reason, message] = ["type", "reason", "message"].map(|field| text_of(&condition[field]));

@@ -15,9 +15,13 @@ use serde_json::{Value, json};
 
 use super::instance::LoadedPackage;
 use super::{Context, Handle, now, release};
+use crate::debug::spelled;
 use crate::history::moment;
 use crate::plan::secrets::Secrets;
 use crate::runs::shown;
+
+/// The queue system of modules.
+pub(crate) const ADDON_OPERATOR: &str = "addon-operator";
 
 /// An application at one moment.
 pub(crate) struct Inspection {
@@ -60,9 +64,8 @@ impl Inspection {
     pub(crate) async fn render(&mut self) -> Result<(), Failure> {
         let configured = self.package.is_some() && self.context.instance.data().values.is_some();
         let Some(desired) = self.app.desired().filter(|_| configured) else {
-            let id = self.app.id();
             return Err(Failure::new("NotConfigured", "the package is not loaded, or has no valid settings yet")
-                .hint(format!("barbless why {}/{}", id.namespace(), id.name())));
+                .hint(format!("barbless why {}", spelled(self.namespace(), self.app.id().name()))));
         };
         self.plan = Some(Box::pin(release::planned(&self.context, desired.maintenance, desired.take_over)).await?.plan);
         Ok(())
@@ -99,9 +102,21 @@ impl Inspection {
             .collect()
     }
 
+    fn namespace(&self) -> Option<&str> {
+        Some(self.app.id().namespace()).filter(|_| !self.app.id().is_module())
+    }
+
     /// The queues.
     pub(crate) fn queues(&self) -> Vec<Value> {
-        self.app.queue_views(now()).iter().map(|queue| json!(queue)).collect()
+        let queues = self.app.queue_views(now()).into_iter().map(|queue| {
+            let (system, name) = if self.app.id().is_module() {
+                (ADDON_OPERATOR, spelled(None, &queue.name))
+            } else {
+                ("marketplace", queue.name)
+            };
+            json!({"system": system, "name": name, "length": queue.length, "tasks": queue.tasks})
+        });
+        queues.collect()
     }
 
     /// One document for each kubernetes binding, of one hook or of all.
@@ -150,7 +165,7 @@ impl Inspection {
             }
         }
         json!({
-            "namespace": self.app.id().namespace(), "name": self.app.id().name(),
+            "namespace": self.namespace(), "name": self.app.id().name(),
             "package": manifest.map(|it| &it.name), "version": manifest.map(|it| &it.version),
             "state": self.app.scheduling(), "lastCause": self.app.last_cause().as_str(),
             "requirements": manifest.map(|it| &it.requirements), "unmet": unmet,
@@ -173,7 +188,7 @@ impl Inspection {
             })
         });
         json!({
-            "namespace": self.app.id().namespace(), "name": self.app.id().name(),
+            "namespace": self.namespace(), "name": self.app.id().name(),
             "desired": self.app.desired(), "status": self.app.status(),
             "internalConditions": self.app.internal_conditions(), "package": package,
             "settings": self.settings, "values": self.values, "queues": self.queues(),

@@ -51,6 +51,10 @@ impl Trial {
         package::deploy(&context, version).await?;
         package::load(&context, version).await?;
         package::adopt(&context)?;
+        if context.instance.id.is_module() {
+            // They say which of its kinds are cluster-scoped.
+            Box::pin(super::definitions::ensure(&context)).await?;
+        }
         let package = context.instance.current()?;
         Ok(Self { context, package })
     }

@@ -1,0 +1,132 @@
+//! `barbless dev` of a platform: a whole operator and a Kubernetes API in this process.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use barbless_cluster::Cluster;
+use barbless_domain::configuration::KIND;
+use clap::{Args as _, FromArgMatches as _};
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use super::{Script, build_hooks, interrupted};
+use crate::app;
+use crate::bundle::platform;
+use crate::cli::{self, Connection, Dev, Output};
+use crate::operator::{Config, LEASE, Operator};
+use crate::report::{Exit, Report};
+use crate::ui::Ui;
+
+mod session;
+mod summary;
+
+use session::Session;
+
+/// Of the operator: where the other commands look for it.
+const NAMESPACE: &str = Connection::OPERATOR_NAMESPACE;
+/// Of the modules, as that operator names it.
+pub(super) const MODULES_NAMESPACE: &str = "barbless-system-modules";
+/// The folder beside `modules/` with packages for Applications.
+const PACKAGES: &str = "packages";
+const MANAGER: &str = "barbless-dev";
+
+/// Runs the command.
+pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
+    let begun = Instant::now();
+    let ui = Ui::new(args.output != Output::Table);
+    let script = script(args)?;
+    let scratch = tempfile::tempdir().map_err(|error| Report::of("FileUnwritable", &error))?;
+    // What costs nothing is checked before hooks are built.
+    config(args, scratch.path())?;
+    let applications = args.package.join(PACKAGES).read_dir().into_iter().flatten().flatten().map(|it| it.path());
+    for folder in platform::packages(&args.package)?.into_iter().chain(applications) {
+        build_hooks(&folder, &ui)?;
+    }
+
+    let kubeconfig = args.kubeconfig.clone().unwrap_or_else(|| scratch.path().join("kubeconfig"));
+    let (devcluster, server) = super::serve(args, Some(&kubeconfig)).await?;
+    let client = app::client_of(&devcluster);
+    Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
+    let sandbox = app::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(app::default_cache))?;
+    let operator = Box::pin(Operator::start(client, sandbox, config(args, scratch.path())?)).await?;
+    ui.heading(&format!("platform {}", args.package.display()));
+    ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
+    let mut session = Box::pin(Session::open(args, Arc::clone(operator.shared()), ui, &script)).await?;
+
+    let stop = CancellationToken::new();
+    let operating = async {
+        let _ended = stop.drop_guard_ref();
+        Box::pin(operator.run(stop.cancelled())).await
+    };
+    let living = async {
+        let _ended = stop.drop_guard_ref();
+        tokio::select! {
+            result = stop.run_until_cancelled(Box::pin(session.live(&script))) => result,
+            () = interrupted() => None,
+        }
+    };
+    let (operated, lived) = tokio::join!(operating, living);
+    let cut_short = || match args.once {
+        true => Err(Report::new("Interrupted", "stopped by the user").exit(Exit::Interrupted)),
+        false => Ok(Vec::new()),
+    };
+    let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
+    let exit = if args.once { summary::conclude(&session, &result, begun) } else { result.map(|_| Exit::Ok) };
+    drop(session);
+    server.shutdown().await;
+    devcluster.stop().await;
+    exit
+}
+
+fn script(args: &Dev) -> Result<Script, Report> {
+    let script = super::script(&args.package, args.settings.as_deref())?;
+    if args.name.is_some() || args.grants.is_some() || !script.settings.is_empty() || !script.change.settings.is_empty()
+    {
+        return Err(Report::new(
+            "BadArguments",
+            "settings, --name and --grants are for one package, and this is a platform",
+        )
+        .hint("list ModuleConfigs among the objects of dev.yaml; try grants with barbless operator --config")
+        .exit(Exit::Usage));
+    }
+    Ok(script)
+}
+
+/// An operator with its defaults, whatever the environment says to others, that grants what is requested.
+fn config(args: &Dev, scratch: &Path) -> Result<Config, Report> {
+    let file = scratch.join("configuration.yaml");
+    let grants = ["modules", "packages"].map(|key| json!({key: ["*"], "asRequested": true}));
+    let configuration = json!({"kind": KIND, "platform": {"version": "dev"}, "grants": grants});
+    std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
+    // The Lease outlasts the sleep of a laptop.
+    let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];
+    let command = cli::Operator::augment_args(clap::Command::new("operator")).mut_args(|flag| flag.env(None));
+    let defaults = command.try_get_matches_from(words).and_then(|matches| cli::Operator::from_arg_matches(&matches));
+    let defaults = defaults.map_err(|error| Report::of("InternalError", &error))?;
+    let operator = cli::Operator {
+        modules: Some(args.package.clone()),
+        bundle: args.bundle.clone().unwrap_or(defaults.bundle),
+        edition: args.edition.clone(),
+        packages: Vec::from_iter(Some(args.package.join(PACKAGES)).filter(|it| it.is_dir())),
+        config: Some(file),
+        data_dir: args.data_dir.clone(),
+        listen: args.metrics_listen,
+        health: args.health.clone(),
+        ..defaults
+    };
+    Config::new(&operator, NAMESPACE)
+}
+
+async fn prepare(cluster: &Cluster, namespace: &str) -> Result<(), Report> {
+    cluster.establish_crds().await?;
+    for namespace in [NAMESPACE, MODULES_NAMESPACE, namespace] {
+        cluster.ensure_namespace(namespace).await?;
+    }
+    // A folder of data is open in one process at a time, so whoever holds the Lease there was killed.
+    let free = json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": LEASE}, "spec": {"holderIdentity": ""},
+    });
+    cluster.apply_object(MANAGER, NAMESPACE, &free).await?;
+    Ok(())
+}
