@@ -16,6 +16,7 @@ mod migration;
 mod modules;
 mod operator;
 mod plan;
+mod platform;
 mod release;
 mod restart;
 mod runs;

@@ -24,7 +24,7 @@ use crate::world::sandbox;
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless";
 
 /// An operator in `default`, the applications `default/web` and `kube-public/other`, and the group `support`, which may
-/// inspect `default`.
+/// inspect `default` and the namespace of modules.
 struct Site {
     cluster: Cluster,
     /// An API on which everybody is an administrator: only the operator looks at credentials.
@@ -83,7 +83,7 @@ fn certified(authority: &CertifiedIssuer<'_, KeyPair>, group: &str) -> Value {
 }
 
 impl Site {
-    async fn new() -> Self {
+    async fn new(flags: &[&str]) -> Self {
         let devcluster =
             DevCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await.unwrap();
         devcluster.add_token("of-alice", "alice", &["support"]);
@@ -105,14 +105,16 @@ impl Site {
             "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "support"},
             "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "support"}],
         });
+        cluster.ensure_namespace("default-modules").await.unwrap();
         for object in [role, binding] {
             cluster.apply_object("test", "default", &object).await.unwrap();
+            cluster.apply_object("test", "default-modules", &object).await.unwrap();
         }
         for (namespace, name) in [("default", "web"), ("kube-public", "other")] {
             let id = ApplicationId::new(namespace, name).unwrap();
             cluster.create_application(&id, "nosuch", "1.0.0", &json!({})).await.unwrap();
         }
-        let (operator, leader) = operator(&cluster, &["--identity=pod"]).await;
+        let (operator, leader) = operator(&cluster, &[&["--identity=pod"], flags].concat()).await;
         let shared = Arc::clone(operator.shared());
         tokio::spawn(operator.run(std::future::pending()));
         eventually("both applications", async || {
@@ -161,7 +163,7 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn callers_see_what_their_roles_allow_and_no_more() {
-    let site = Site::new().await;
+    let site = Site::new(&[]).await;
     let ca = authority();
     let published = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "extension-apiserver-authentication"},
@@ -207,7 +209,7 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_asked() {
-    let site = Site::new().await;
+    let site = Site::new(&[]).await;
     let alice = json!({"token": "of-alice"});
     // Nothing but the proxy leads from this port to the leader.
     site.advertise("", 1);
@@ -220,4 +222,47 @@ async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_aske
     let (_impostor, address) = operator(&site.cluster, &["--namespace=kube-public"]).await;
     site.advertise(&address.to_string(), 1);
     site.check(&alice, "queue list", 1, "OperatorNotVerified").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked() {
+    let folder = crate::platform::folder(&[
+        ("modules/values.yaml", "vaultEnabled: true"),
+        ("modules/vault/values.yaml", "password: correct-horse"),
+        ("modules/vault/templates/a.yaml", "{{ fail (print \"leaks \" .Values.password) }}"),
+    ]);
+    let site = Site::new(&["--modules", folder.path().to_str().unwrap()]).await;
+    let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
+    let both = eventually("the error in a parallel queue", async || {
+        let text = site.check(&root, "queue list -o wide", 0, "marketplace").await;
+        if text.lines().any(|line| line.contains("parallel_queue") && line.contains("leaks")) {
+            Ok(text)
+        } else {
+            Err(text)
+        }
+    })
+    .await;
+    assert!(!both.contains("correct-horse"), "{both}");
+    for (user, line) in [(&alice, "queue list"), (&alice, "dump -n default-modules"), (&root, "dump -A")] {
+        assert!(!site.check(user, line, 0, "").await.contains("vault"), "{line}");
+    }
+    site.check(&alice, "dump default-modules/vault", 5, "ApplicationNotFound").await;
+    site.check(&alice, "dump module/vault", 6, "cannot get modules/inspect at the cluster scope").await;
+    let (rbac, metadata) = ("rbac.authorization.k8s.io", json!({"name": "vault"}));
+    let role = json!({
+        "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": metadata,
+        "rules": [{"apiGroups": ["deckhouse.io"], "resources": ["modules/inspect"], "resourceNames": ["vault"], "verbs": ["get"]}],
+    });
+    let binding = json!({
+        "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": metadata,
+        "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "vault"},
+        "subjects": [{"apiGroup": rbac, "kind": "Group", "name": "support"}],
+    });
+    for object in [role, binding] {
+        site.cluster.apply_object("test", "", &object).await.unwrap();
+    }
+    site.check(&alice, "dump module/vault", 0, "(redacted)").await;
+    for line in ["dump module/vault --show-secrets", "dump module/global", "queue list module/"] {
+        site.check(&alice, line, 6, "Forbidden").await;
+    }
 }
