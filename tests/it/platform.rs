@@ -120,7 +120,7 @@ async fn a_running_platform_is_debugged_with_nothing_but_its_kubeconfig() {
     let mut dev = dev.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(dev.stderr.take().unwrap()).lines();
     while let Some(line) = lines.next_line().await.unwrap().filter(|line| line != "converged") {
-        assert!(!line.contains('✗') && !line.starts_with("error"), "{line}");
+        assert!(!["✗", "error[", "warning:"].iter().any(|bad| line.contains(bad)), "{line}");
     }
     drop(lines);
     let shows = async |line: &str, code, part: &str| {

@@ -110,8 +110,13 @@ async fn of_application(
     let absent =
         |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint).exit(Exit::NotFound);
     let seen = cluster.application(&id).await.map_err(failed)?;
-    let seen = seen
-        .ok_or_else(|| absent("ApplicationNotFound", "there is no such Application", "name its namespace with -n"))?;
+    let seen = seen.ok_or_else(|| {
+        absent(
+            "ApplicationNotFound",
+            "there is no such Application",
+            "name its namespace with -n; for a module use barbless tree",
+        )
+    })?;
     let not_installed =
         || absent("NotAssessed", "the application has no health now", "status.summary says what it waits for");
     if components.is_empty() && args.checks == HealthChecks::default() {

@@ -83,6 +83,10 @@ impl App {
     pub fn queue_views(&self, now: Time) -> Vec<QueueView> {
         let queue = |name, tasks: Vec<TaskView>| QueueView { name, length: tasks.len(), tasks };
         let mut tasks: Vec<_> = self.lifecycle.iter().map(|it| TaskView::of(it, name_of(&it.task), now)).collect();
+        // A disabled module keeps the steps of its start for when it is enabled. Until then they are no backlog.
+        if self.id.is_module() && self.loaded.is_none() && !self.unmet().is_empty() && !self.is_present() {
+            tasks.clear();
+        }
         if let Some(head) = tasks.first_mut() {
             (head.hook, head.detail) = (self.next_lifecycle_hook(), status::progress(self));
         }
@@ -107,6 +111,7 @@ impl App {
     pub fn scheduling(&self) -> &'static str {
         match self.unmet.as_deref() {
             _ if self.removing => "Removing",
+            _ if self.id.is_global() && self.loaded.is_some() => "Scheduled",
             Some([]) if self.loaded.is_some() => "Scheduled",
             Some([_, ..]) => "RequirementsUnmet",
             _ => "Loading",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use barbless_cluster::{Error, MODULE, MODULE_CONFIG, crd};
+use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
 use barbless_domain::event::Event;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::status::Summary;
@@ -70,7 +70,7 @@ impl<'a> Session<'a> {
         self.disable_all().await?;
         let by_itself = dev::listed(&self.shared.cluster).await?.into_iter().filter(stays);
         self.staying.extend(by_itself.map(|object| object.to_string()));
-        dev::leftovers(&self.shared.cluster, &self.staying).await
+        dev::leftovers(&self.rediscovered(), &self.staying).await
     }
 
     /// After the operator has ended: the next session on a kept cluster is not to find everything disabled.
@@ -79,9 +79,15 @@ impl<'a> Session<'a> {
         self.switch(&json!({})).await
     }
 
+    /// The cluster without its memory of which kinds are not served: modules have defined some since.
+    fn rediscovered(&self) -> Cluster {
+        Cluster::new(self.shared.cluster.client().clone())
+    }
+
     async fn apply(&mut self, objects: &[Value]) -> Result<(), Report> {
+        let cluster = self.rediscovered();
         for object in objects {
-            match self.shared.cluster.apply_object(MANAGER, &self.args.namespace, object).await {
+            match cluster.apply_object(MANAGER, &self.args.namespace, object).await {
                 Ok(made) => self.staying.extend(ObjectRef::of(&made).map(|it| it.to_string())),
                 Err(Error::KindNotServed { .. }) => self.deferred.push(object.clone()),
                 // In a kept cluster: the webhook of a module that does not run yet.
