@@ -5,7 +5,7 @@ watchNamespace: default
 config:
   platform: {version: 1.70.0, modules: {db: 1.0.0}}
   grants: [{packages: ["*"], asRequested: true, serviceAccount: installer}, {modules: ["*"], asRequested: true}]
-modules: {enabled: true, volume: {persistentVolumeClaim: {claimName: platform}}, bundle: Minimal, edition: ee}
+modules: {enabled: true, volume: {emptyDir: {}}, bundle: Minimal, edition: ee}
 serviceAccount: {annotations: {a: b}}
 rbac:
   aggregateToDefaultRoles: true
