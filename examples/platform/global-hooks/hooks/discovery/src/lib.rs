@@ -38,7 +38,8 @@ mod tests {
     #[test]
     fn a_second_zone_enables_headroom() {
         for (second, enabled) in [("a", false), ("b", true)] {
-            let found = TestContext::builder().snapshot("nodes", vec![json!("a"), json!(second)]).run(zones).expect_ok();
+            let found =
+                TestContext::builder().snapshot("nodes", vec![json!("a"), json!(second)]).run(zones).expect_ok();
             let context = TestContext::builder().values(found.values().clone()).trigger(Trigger::BeforeAll);
             assert_eq!(context.run_hook::<switches>().expect_ok().values()["headroomEnabled"], enabled);
         }
