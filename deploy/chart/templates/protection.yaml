@@ -45,6 +45,7 @@ spec:
         {{- end }}
         {{- range include "barbless.impersonated" . | fromJsonArray }}
         || (variables.user.startsWith(variables.accounts) && variables.user.endsWith(':{{ . }}'))
+        || variables.user == 'system:serviceaccount:{{ $.Release.Namespace }}:{{ . }}'
         {{- end }}
   validations:
     - expression: >-

@@ -46,7 +46,8 @@ impl Cluster {
         message: &str,
         now: Timestamp,
     ) {
-        if let Err(error) = self.write_event(application, uid, kind, reason, message, now).await {
+        let host = self.host.as_deref().unwrap_or(self);
+        if let Err(error) = host.write_event(application, uid, kind, reason, message, now).await {
             tracing::warn!(%application, reason, error = error.chain(), "an Event could not be written");
         }
     }

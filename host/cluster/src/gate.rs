@@ -76,11 +76,10 @@ impl Cluster {
     #[must_use]
     pub fn as_service_account(&self, namespace: &str, name: &str) -> Self {
         let (client, user) = (self.inner.plain.clone(), format!("system:serviceaccount:{namespace}:{name}"));
+        // No package can name these kinds. It can name Events, so those of the host go by `host`.
         let own = [
             format!("/apis/{GROUP}/{VERSION}/namespaces/{namespace}/applications/"),
             format!("/apis/{GROUP}/{VERSION}/modules/"),
-            format!("/api/v1/namespaces/{namespace}/events"),
-            "/api/v1/namespaces/default/events".to_owned(),
         ];
         let service = tower::service_fn(move |mut request: Request<Body>| {
             let is_own = own.iter().any(|path| request.uri().path().starts_with(path));
@@ -93,7 +92,8 @@ impl Cluster {
                 Ok::<_, BoxError>(client.send(request).await?)
             }
         });
-        Self::new(kube::Client::new(service, self.client().default_namespace()))
+        let client = kube::Client::new(service, self.client().default_namespace());
+        Self { host: Some(Arc::new(self.clone())), ..Self::new(client) }
     }
 }
 

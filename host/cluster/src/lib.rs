@@ -66,6 +66,8 @@ pub use watch::{Observation, WatchEvent, WatchSpec};
 #[derive(Clone)]
 pub struct Cluster {
     inner: Arc<Inner>,
+    /// The connection of the host itself, if this one impersonates.
+    host: Option<Arc<Self>>,
 }
 
 struct Inner {
@@ -89,6 +91,7 @@ impl Cluster {
 
     pub(crate) fn with_patience(client: kube::Client, patience: watch::Patience) -> Self {
         Self {
+            host: None,
             inner: Arc::new(Inner {
                 client: steady::steady(&client),
                 plain: client,

@@ -10,8 +10,8 @@ use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::{
-    DeletePolicy, Directives, HelmHook, HookEvent, Ownership, Plan, ReleaseObject, ResourcePolicy, check_definition,
-    defined_by, is_kept,
+    DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
+    is_kept, is_permanent, why_kept,
 };
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
@@ -24,7 +24,7 @@ use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
-use crate::release::{claimed_by, foreign_owner, is_immutable, is_job};
+use crate::release::{claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, with_creator};
 use crate::request::Target;
 
 /// Field manager of what a release applies.
@@ -282,7 +282,7 @@ impl Look<'_> {
             }
         };
         if let Some(live) = &live {
-            let owned = seen.role != Role::Definition && Directives::of(object).ownership == Ownership::Release;
+            let owned = seen.role != Role::Definition && must_be_ours(target, object);
             let owner = match owned {
                 true => foreign_owner(self.application, target, live, managed),
                 false => claimed_by(self.application, target, live),
@@ -293,7 +293,7 @@ impl Look<'_> {
             }
         }
         if let Some(live) = live {
-            if seen.role == Role::Definition
+            if (seen.role == Role::Definition || is_permanent(self.application, target))
                 && let Err(error) = check_definition(&live, object)
             {
                 let message = format!("{target} is not upgraded: {error}");
@@ -308,7 +308,7 @@ impl Look<'_> {
             seen.outlook = outlook;
             return Ok(seen);
         }
-        let mut object = object.clone();
+        let mut object = with_creator(self.application, target, object, seen.before.as_ref()).into_owned();
         if let Some(replicas) = Directives::of(&object).replicas_on_creation
             && let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut)
         {
@@ -444,7 +444,10 @@ impl Look<'_> {
         };
         let gone = |why: &str| Outlook::Left(why.to_owned());
         match self.live(target).await? {
-            Live::Found(_, live) => {
+            Live::Found(resource, live) => {
+                if let Some(why) = (Target { resource: &resource, object: target }).misplaced() {
+                    return Ok(Foreseen { outlook: gone(why), ..seen });
+                }
                 if let Some(owner) = foreign_owner(self.application, target, &live, true) {
                     seen.outlook = Outlook::Left(format!("it belongs to {owner}"));
                 } else if is_kept(&live) {
@@ -460,7 +463,7 @@ impl Look<'_> {
 
     async fn kept(&self, target: &ObjectRef) -> Result<Foreseen, Error> {
         let seen = self.dropped(target).await?;
-        Ok(Foreseen { role: Role::Kept, outlook: Outlook::Left("its resource policy keeps it".to_owned()), ..seen })
+        Ok(Foreseen { role: Role::Kept, outlook: Outlook::Left(why_kept(self.application, target).to_owned()), ..seen })
     }
 
     fn is_defined(&self, target: &ObjectRef) -> bool {

@@ -150,6 +150,7 @@ impl Record {
         let out_of_reach = self.out_of_reach.iter().map(|target| InventoryItem {
             target: target.clone(),
             keep: false,
+            shared: false,
             transient: true,
             propagation: None,
             delete_dependencies: Vec::new(),
@@ -659,7 +660,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Gives objects of a record of Helm the namespace that Helm put them into: charts seldom name it.
+    /// Gives objects of a record of Helm the namespace that Helm put them into: charts seldom name it, and some name
+    /// one for cluster-scoped objects.
     async fn place(&self, record: &mut Record) -> Result<(), Error> {
         if !record.written_by_helm {
             return Ok(());
@@ -667,11 +669,9 @@ impl Cluster {
         let namespace = record.application.namespace().to_owned();
         let objects = record.objects.iter_mut().map(|it| &mut it.target);
         for target in objects.chain(record.hooks.iter_mut().map(|it| &mut it.hook.target)) {
-            if !target.namespace.is_empty() {
-                continue;
-            }
             match self.resolve_any(&target.gvk).await {
-                Ok(resource) if resource.scope == Scope::Namespaced => namespace.clone_into(&mut target.namespace),
+                Ok(resource) if resource.scope == Scope::Cluster => target.namespace.clear(),
+                Ok(_) if target.namespace.is_empty() => namespace.clone_into(&mut target.namespace),
                 // What is not served has no objects that could be in the wrong place.
                 Ok(_) | Err(Error::KindNotServed { .. }) => {}
                 Err(error) => return Err(error),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_domain::grant::Scope;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use kube::api::{
@@ -26,6 +27,20 @@ pub(crate) struct Target<'a> {
 }
 
 impl Target<'_> {
+    /// Why the object must not be written or deleted, if it was judged as one of a namespace and is in none.
+    pub(crate) fn misplaced(&self) -> Option<&'static str> {
+        (self.resource.scope == Scope::Cluster && !self.object.namespace.is_empty())
+            .then_some("the kind is cluster-scoped, but the object names a namespace")
+    }
+
+    /// The request builder of the collection, for a request that changes something.
+    fn writes(&self, action: &'static str) -> Result<kube::core::Request, Error> {
+        match self.misplaced() {
+            Some(why) => Err(Error::BadRequest { action, object: self.object.to_string(), why: why.to_owned() }),
+            None => self.requests(action),
+        }
+    }
+
     /// The request builder of the collection.
     pub(crate) fn requests(&self, action: &'static str) -> Result<kube::core::Request, Error> {
         let ObjectRef { namespace, name, .. } = self.object;
@@ -197,7 +212,7 @@ impl Cluster {
     pub(crate) async fn create_in(&self, target: &Target<'_>, manager: &str, object: &Value) -> Result<Value, Error> {
         const ACTION: &str = "create";
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
-        let request = target.requests(ACTION)?.create(&params, Self::body(ACTION, target.object, object)?);
+        let request = target.writes(ACTION)?.create(&params, Self::body(ACTION, target.object, object)?);
         match self.send(ACTION, target.object, request).await {
             Err(error) if error.is_already_exists() && error.is_in_doubt() => {
                 let live = self.get_in(target).await?;
@@ -217,7 +232,7 @@ impl Cluster {
     ) -> Result<Value, Error> {
         const ACTION: &str = "update";
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
-        let requests = target.requests(ACTION)?;
+        let requests = target.writes(ACTION)?;
         let body = Self::body(ACTION, target.object, object)?;
         let name = &target.object.name;
         let request = match subresource {
@@ -273,7 +288,7 @@ impl Cluster {
         const ACTION: &str = "patch";
         let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };
         // The client has this kind of patch for operations of a type of its own only; the header is the difference.
-        let request = target.requests(ACTION)?.patch(&target.object.name, &params, &Patch::Merge(operations));
+        let request = target.writes(ACTION)?.patch(&target.object.name, &params, &Patch::Merge(operations));
         let request = request.map(|mut request| {
             let kind = http::HeaderValue::from_static("application/json-patch+json");
             request.headers_mut().insert(http::header::CONTENT_TYPE, kind);
@@ -290,7 +305,7 @@ impl Cluster {
         params: &PatchParams,
         patch: &Patch<&Value>,
     ) -> Result<Value, Error> {
-        let requests = target.requests(action)?;
+        let requests = target.writes(action)?;
         let name = &target.object.name;
         let request = match subresource {
             None => requests.patch(name, params, patch),
@@ -317,7 +332,7 @@ impl Cluster {
             preconditions: uid.map(|uid| Preconditions { uid: Some(uid.to_owned()), resource_version: None }),
             ..DeleteParams::default()
         };
-        let request = target.requests(ACTION)?.delete(&target.object.name, &params);
+        let request = target.writes(ACTION)?.delete(&target.object.name, &params);
         match self.send::<Value>(ACTION, target.object, request).await {
             Ok(_) => Ok(true),
             // Gone by an attempt that was not answered, or by somebody else: it is what was asked for, in any case.

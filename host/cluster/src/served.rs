@@ -131,7 +131,9 @@ impl Cluster {
             .map_err(|error| Error::Malformed { object: "object".to_owned(), why: error.to_string() })?;
         let resource = self.resolve(&target.gvk).await?;
         let mut object = object.clone();
-        if resource.scope == Scope::Namespaced && target.namespace.is_empty() {
+        if resource.scope == Scope::Cluster {
+            target.namespace.clear();
+        } else if target.namespace.is_empty() {
             namespace.clone_into(&mut target.namespace);
             if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
                 metadata.insert("namespace".to_owned(), namespace.into());

@@ -28,6 +28,7 @@ mod inventories;
 mod lost;
 mod modules;
 mod operations;
+mod ownership;
 mod preview;
 mod reads;
 mod records;

@@ -35,7 +35,8 @@ pub struct Trust {
     as_requested: bool,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
-    /// The ServiceAccount of its namespace as which its objects are read and written; the operator's own if absent.
+    /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
+    /// an application, and for a module in that of the operator.
     pub service_account: Option<String>,
 }
 

@@ -148,6 +148,18 @@ pub struct Gvk {
 }
 
 impl Gvk {
+    /// Whether it is this kind of the core group.
+    #[must_use]
+    pub fn is_core(&self, kind: &str) -> bool {
+        self.group.is_empty() && self.kind == kind
+    }
+
+    /// Whether it is the CustomResourceDefinition of Kubernetes; any group may have a kind of that name.
+    #[must_use]
+    pub fn is_definition(&self) -> bool {
+        self.group == "apiextensions.k8s.io" && self.kind == "CustomResourceDefinition"
+    }
+
     /// Parses `apps/v1` and a kind.
     ///
     /// # Errors

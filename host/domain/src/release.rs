@@ -47,7 +47,7 @@ pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort_hooks};
 pub use order::{install_rank, remove_rank};
 pub use output::{OUTPUT_LINES, Speaker, last_words, shows_output_of_failure, speakers};
-pub use removal::{RemovalInput, plan_removal, plan_test};
+pub use removal::{RemovalInput, is_permanent, plan_removal, plan_test, why_kept};
 pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
 
@@ -65,6 +65,8 @@ pub const MAINTENANCE_LABEL: &str = "maintenance.deckhouse.io/no-resource-reconc
 /// ([`crate::grant::INSTANCE_LABEL`]) does not tell two applications of different namespaces apart. A label would be too
 /// short for it.
 pub const APPLICATION_ANNOTATION: &str = "packages.deckhouse.io/application";
+/// Annotation with `<namespace>/<instance label>` of the release that created an object of [`Ownership::Anyone`].
+pub const CREATOR_ANNOTATION: &str = "packages.deckhouse.io/created-by";
 /// Objects in one release: etcd holds the release record, and a package of more objects than this is a mistake.
 pub const OBJECTS_MAX: usize = 5_000;
 
@@ -134,6 +136,9 @@ pub struct InventoryItem {
     /// It stays when the release drops it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
+    /// It is anyone's: that it was applied does not make it the release's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shared: bool,
     /// It may be missing although nobody deleted it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub transient: bool,
@@ -153,6 +158,7 @@ impl InventoryItem {
         Some(Self {
             target: ObjectRef::of(object).ok()?,
             keep: directives.is_kept(),
+            shared: directives.ownership == Ownership::Anyone,
             transient: directives.may_be_absent(object),
             propagation: directives.propagation,
             delete_dependencies: directives.delete_dependencies,
@@ -217,11 +223,11 @@ pub struct Plan {
     pub hooks: BTreeMap<HookEvent, Vec<HelmHook>>,
     /// Everything that is done, each step after those that it waits for.
     pub steps: Vec<Step>,
-    /// What the last apply left.
+    /// What the last apply left as its own.
     pub previous: Vec<ObjectRef>,
     /// Of that, what goes, in order of removal.
     pub prune: Vec<ObjectRef>,
-    /// Of that, what the release drops but the resource policy keeps.
+    /// What stays although the release drops it.
     pub kept: Vec<ObjectRef>,
     /// Digest of all manifests, those included that another operation deploys: `sha256:…`.
     pub digest: String,
@@ -378,7 +384,8 @@ pub fn plan(
         .chain(accepted.definitions.iter().map(|definition| identity_of(&definition.target)))
         .collect();
     let dropped = input.previous.iter().filter(|item| !present.contains(&identity_of(&item.target)));
-    let (kept, mut dropped): (Vec<&InventoryItem>, Vec<&InventoryItem>) = dropped.partition(|item| item.keep);
+    let in_use = present.iter().map(|(_, _, namespace, _)| *namespace).collect();
+    let (kept, mut dropped) = removal::kept_and_going(input.application, dropped, in_use);
     sort_for_removal(&mut dropped);
 
     let mut graph = Graph::default();
@@ -387,12 +394,9 @@ pub fn plan(
     } else {
         (HookEvent::of(action, Phase::Before), HookEvent::of(action, Phase::After))
     };
-    let of = |event: Option<HookEvent>| event.and_then(|event| Some((event, hooks.get(&event)?)));
+    let of = |event: Option<HookEvent>| event.and_then(|event| Some((event, hooks.get(&event)?.as_slice())));
     let mut gate = graph.definitions(accepted.definitions.len(), Vec::new());
-    if let Some((event, hooks)) = of(events.0) {
-        gate = graph.hooks(event, hooks, gate);
-    }
-    gate = graph.objects(&objects, &defined, gate);
+    gate = graph.objects(of(events.0), &objects, &defined, gate);
     gate = graph.removals(&dropped, DeleteCause::Dropped, gate);
     if let Some((event, hooks)) = of(events.1) {
         graph.hooks(event, hooks, gate);
@@ -409,7 +413,7 @@ pub fn plan(
         definitions: accepted.definitions,
         objects,
         steps,
-        previous: input.previous.iter().map(|item| item.target.clone()).collect(),
+        previous: input.previous.iter().filter(|item| !item.shared).map(|item| item.target.clone()).collect(),
         prune,
         kept: kept.into_iter().map(|item| item.target.clone()).collect(),
         hooks,

@@ -62,11 +62,11 @@ pub struct Services {
 }
 
 impl Services {
-    /// The same for one application: with its platform, and as its ServiceAccount if it is given one.
-    pub(crate) fn of(&self, id: &ApplicationId, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
+    /// The same for one application: with its platform, and as its ServiceAccount in `namespace` if it is given one.
+    pub(crate) fn of(&self, namespace: &str, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
         let mut services = Self { platform, ..self.clone() };
         if let Some(account) = &trust.service_account {
-            services.cluster = services.cluster.as_service_account(id.namespace(), account);
+            services.cluster = services.cluster.as_service_account(namespace, account);
         }
         Arc::new(services)
     }

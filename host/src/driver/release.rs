@@ -337,10 +337,8 @@ pub(super) fn template_failure(package: &Package, error: &template::Error) -> Fa
 /// Makes a plan, and asks the grant for all that it applies.
 pub(super) async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<Plan, Failure> {
     // The scope of each kind is looked up before, because a plan is made without waiting.
-    let all = input.rendered.iter().chain(&input.definitions);
-    let kinds: BTreeSet<Gvk> = all.filter_map(|one| ObjectRef::of(&one.object).ok()).map(|it| it.gvk).collect();
     let mut scopes: BTreeMap<Gvk, Scope> = BTreeMap::new();
-    for gvk in kinds {
+    for gvk in input.kinds() {
         match context.services.cluster.resolve(&gvk).await {
             Ok(resource) => {
                 scopes.insert(gvk, resource.scope);

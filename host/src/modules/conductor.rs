@@ -142,7 +142,8 @@ impl<'a> Conductor<'a> {
 
     fn instance(&self, id: &ApplicationId, source: Arc<PackageSource>) -> (Arc<Services>, Instance) {
         let trust = self.configuration.trust_in_module(id.name());
-        let services = self.shared.services.of(id, &trust, self.platform.subscribe());
+        // Any module could run a Pod as an account of the namespace that they share.
+        let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
         let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));

@@ -111,7 +111,7 @@ impl Supervisor {
     }
 
     fn start(&self, seen: &SeenApplication, trust: Trust, turn: Turn) -> Handle {
-        let services = self.shared.services.of(&seen.id, &trust, self.platform.clone());
+        let services = self.shared.services.of(seen.id.namespace(), &trust, self.platform.clone());
         let spec = &seen.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));

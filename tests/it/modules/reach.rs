@@ -244,3 +244,55 @@ async fn wildcards_give_a_module_nothing_of_the_operator() {
     assert!(site.stage.config_map("planted").await.is_null());
     operator.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_hides_no_kind_from_the_grant() {
+    let site = Site::new().await;
+    let mut fake = object("example.org/v1", "CustomResourceDefinition", "", "fake");
+    fake["metadata"]["annotations"] = json!({"helm.sh/hook": "nope"});
+    let mut itself = fake.clone();
+    itself["metadata"]["name"] = json!("itself");
+    itself["spec"] = json!({"group": "example.org", "scope": "Namespaced", "names": {"kind": fake["kind"]}});
+    fake["spec"] = json!({"group": "", "scope": "Namespaced", "names": {"kind": "Namespace"}});
+    // The renderer itself flattens a plain `List`.
+    let list = |items: Value| json!({"apiVersion": "v1", "kind": "SecretList", "items": items}).to_string();
+    let smuggled = list(json!([object("v1", "Namespace", "", &site.beside("smuggled")), fake, itself]));
+    site.put("modules/sly", &module("sly", "").with("templates/x.yaml", &smuggled));
+    let listed = list(json!([object("v1", "Secret", "", "listed")]));
+    site.put("modules/honest", &module("honest", "").with("templates/x.yaml", &listed));
+    let operator = site.operator(&[]).await;
+    site.until(crd::gvk("Module"), "", "sly", |it| it["status"].to_string().contains("is cluster-scoped")).await;
+    site.ready("honest").await;
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_acts_as_an_account_of_the_operators_namespace_and_its_own_namespace_goes_with_it() {
+    let api = crate::target::Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await;
+    let site = Site::on(api).await;
+    site.grant(&json!([{"modules": ["dns"], "asRequested": true, "serviceAccount": "deployer"}]));
+    let namespace = object("v1", "Namespace", "", &site.beside("home"));
+    let mut hook = object("v1", "ConfigMap", &site.beside("home"), "hook");
+    hook["metadata"]["annotations"] = json!({"helm.sh/hook": "pre-install,post-delete"});
+    let all = "permissions: [{apiGroups: [''], kinds: ['*'], verbs: [apply], namespaces: ['*'], cluster: true}]";
+    site.put("modules/dns", &module("dns", all).with("templates/x.yaml", &format!("{hook}\n---\n{namespace}")));
+    let operator = site.operator(&[]).await;
+    let (own, name) = (site.stage.api.namespace(), site.beside("deployer"));
+    site.until(crd::gvk("Module"), "", "dns", |it| it["status"].to_string().contains(&format!(":{own}:deployer")))
+        .await;
+
+    let [mut role, mut binding] =
+        ["ClusterRole", "ClusterRoleBinding"].map(|kind| object("rbac.authorization.k8s.io/v1", kind, "", &name));
+    role["rules"] = json!([{"apiGroups": [""], "resources": ["configmaps", "secrets", "namespaces"], "verbs": ["*"]}]);
+    binding["roleRef"] = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name});
+    binding["subjects"] = json!([{"kind": "ServiceAccount", "name": "deployer", "namespace": own}]);
+    site.apply(role).await;
+    site.apply(binding).await;
+    site.ready("dns").await;
+    site.finds(&hook, Value::is_object).await;
+    site.configure("dns", json!({"enabled": false})).await;
+    site.finds(&namespace, Value::is_null).await;
+    converged(&operator).await;
+    assert_eq!(site.stage.cluster.module_releases(&site.namespace()).await.unwrap(), ["global"]);
+    operator.stop().await;
+}

@@ -53,8 +53,10 @@ async fn requests_are_sent_a_few_at_once_and_those_that_hang_give_way() {
 async fn an_application_acts_as_its_account_and_is_reported_on_by_the_host() {
     let (cluster, notes) = noting();
     let cluster = cluster.as_service_account("shop", "deployer");
-    ask(&cluster, "GET", "/api/v1/namespaces/shop/secrets/events").await;
+    cluster
+        .event(&crate::tests::app(), "uid", crate::EventType::Normal, "Ready", "", jiff::Timestamp::UNIX_EPOCH)
+        .await;
     ask(&cluster, "POST", "/api/v1/namespaces/shop/events").await;
     ask(&cluster, "PATCH", "/apis/deckhouse.io/v1alpha1/namespaces/shop/applications/web/status").await;
-    assert_eq!(*notes.lock().unwrap(), ["GET system:serviceaccount:shop:deployer", "POST host", "PATCH host"]);
+    assert_eq!(*notes.lock().unwrap(), ["GET host", "POST system:serviceaccount:shop:deployer", "PATCH host"]);
 }

@@ -4,11 +4,11 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition, without_foreign_conversion,
+    check_definition, is_permanent, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
-use super::{Ended, Progress, ReleaseError, Run};
+use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
 use crate::error::{Error, FieldConflict};
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, SERVED_WAIT, SIGHT};
@@ -24,6 +24,7 @@ impl Run<'_> {
         let directives = Directives::of(object);
         let policies = &directives.resource_policies;
         let mut before = self.live.get(target);
+        let object = &*with_creator(self.application(), target, object, before);
         let mut anew = false;
         match before {
             None if policies.contains(&ResourcePolicy::SkipCreate) => {
@@ -32,6 +33,7 @@ impl Run<'_> {
             Some(_) if policies.contains(&ResourcePolicy::SkipUpdate) => {
                 return Ok(Ended::left("its resource policy says that it is not changed"));
             }
+            _ if is_permanent(self.application(), target) => return self.define(step, target, object, before).await,
             // All objects of a kind would go with its definition.
             Some(live)
                 if directives.delete_policies.contains(&DeletePolicy::BeforeHookCreation)
@@ -87,19 +89,21 @@ impl Run<'_> {
         Ok((outcome, after))
     }
 
-    /// Creates a definition of `crds/`, or puts it in place of the one that is there if that is safe.
-    pub(super) async fn define(&self, step: StepId, definition: &ReleaseObject) -> Result<Ended, ReleaseError> {
-        let target = &definition.target;
-        let before = self.live.get(target);
+    /// Creates a definition of `crds/` or of a module, or puts it in place of the one that is there if that is safe.
+    pub(super) async fn define(
+        &self,
+        step: StepId,
+        target: &ObjectRef,
+        object: &Value,
+        before: Option<&Value>,
+    ) -> Result<Ended, ReleaseError> {
         if let Some(before) = before {
-            check_definition(before, &definition.object)
+            check_definition(before, object)
                 .map_err(|source| ReleaseError::UnsafeDefinition { target: Box::new(target.clone()), source })?;
         }
         let of_module = before.filter(|_| self.application().is_module());
-        let reduced =
-            of_module.and_then(|live| without_foreign_conversion(live, &definition.object, &self.options.manager));
-        let (outcome, after) =
-            self.bring(step, target, reduced.as_ref().unwrap_or(&definition.object), before, false).await?;
+        let reduced = of_module.and_then(|live| without_foreign_conversion(live, object, &self.options.manager));
+        let (outcome, after) = self.bring(step, target, reduced.as_ref().unwrap_or(object), before, false).await?;
         Ok(Ended { object: Some(after), ..Ended::of(outcome) })
     }
 

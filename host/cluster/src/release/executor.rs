@@ -8,7 +8,7 @@ use barbless_domain::release::conflict::own_rules;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
-    Work,
+    Work, why_kept,
 };
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -140,7 +140,7 @@ fn summary(execution: &Execution<'_>) -> Applied {
     let plan = execution.plan();
     let mut applied = Applied::default();
     for target in &plan.kept {
-        applied.left.push((target.clone(), "its resource policy keeps it".to_owned()));
+        applied.left.push((target.clone(), why_kept(&plan.application, target).to_owned()));
     }
     let mut objects: BTreeMap<usize, Change> = BTreeMap::new();
     for (step, state) in execution.states() {
@@ -339,7 +339,10 @@ impl<'r> Performance<'r> {
         match &step.work {
             Work::Stage { .. } => self.execution.complete(id, Outcome::Done),
             Work::Define { definition } => match run.plan.definitions.get(*definition) {
-                Some(definition) => self.work.push(async move { (id, run.define(id, definition).await) }.boxed()),
+                Some(it) => {
+                    let defined = run.define(id, &it.target, &it.object, run.live.get(&it.target));
+                    self.work.push(async move { (id, defined.await) }.boxed());
+                }
                 None => self.execution.complete(id, Outcome::Done),
             },
             Work::Apply { object } => match run.plan.objects.get(*object) {

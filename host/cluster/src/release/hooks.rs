@@ -2,13 +2,14 @@
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{DeletePolicy, HelmHook, ReleaseAction, StepId, belongs_to_host};
+use barbless_domain::release::{DeletePolicy, HelmHook, ReleaseAction, StepId, belongs_to_host, is_permanent};
 
 use super::deploy::Moment;
-use super::ownership::foreign_owner;
+use super::ownership::{foreign_owner, with_creator};
 use super::waiter::{Verdict, outcome};
 use super::{Ended, Foreign, ReleaseError, Run};
 use crate::error::Error;
+use crate::request::metadata;
 
 impl Run<'_> {
     /// Applies the object of a hook, after what an earlier run left of it is gone.
@@ -16,6 +17,9 @@ impl Run<'_> {
         let target = &hook.target;
         if let Some(why) = self.disbelieved(hook).await? {
             return Ok(Ended::left(why));
+        }
+        if self.has_lost_namespace(target).await? {
+            return Ok(Ended::left("its namespace has been deleted already"));
         }
         self.chronicle.write(|written| Moment::HookBegins(target.clone(), written)).await;
         // A hook that is not in the record does not run.
@@ -37,9 +41,20 @@ impl Run<'_> {
                 before = None;
             }
         }
+        let object = with_creator(self.application(), target, &hook.object, before.as_ref());
+        if is_permanent(self.application(), target) {
+            return self.define(step, target, &object, before.as_ref()).await;
+        }
         let anew = hook.runs_once() || hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
-        let (outcome, after) = self.apply_object(step, target, &hook.object, before.as_ref(), anew).await?;
+        let (outcome, after) = self.apply_object(step, target, &object, before.as_ref(), anew).await?;
         Ok(Ended { object: Some(after), ..Ended::of(outcome) })
+    }
+
+    /// Whether an earlier attempt of this removal got as far as the Namespace of a hook, which can then never run again.
+    async fn has_lost_namespace(&self, hook: &ObjectRef) -> Result<bool, Error> {
+        let home = self.plan.prune.iter().find(|it| it.gvk.is_core("Namespace") && it.name == hook.namespace);
+        let Some(home) = home else { return Ok(false) };
+        Ok(self.cluster.get(home).await?.is_none_or(|live| metadata(&live, "deletionTimestamp").is_some()))
     }
 
     /// Why a hook of a record is not one that a plan would have let through. A record is a Secret, and who may write

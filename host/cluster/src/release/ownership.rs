@@ -10,15 +10,18 @@
 //!
 //! Where the host may not list, everything is read one by one.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::{APPLICATION_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by};
+use barbless_domain::release::{
+    APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
+};
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
-use super::{Foreign, ReleaseError, Run, Work};
+use super::{Foreign, ReleaseError, Run, Work, is_job};
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{LIST_NAMES, LIST_OURS, OWN_PAGE_MORE, OWN_PAGES_MORE, PAGE, PARALLEL};
@@ -46,6 +49,7 @@ pub(crate) fn foreign_owner(
     match label(live, INSTANCE_LABEL) {
         Some(other) if other != application.label() => return Some(owner_of(other)),
         Some(_) => {}
+        None if annotation(live, CREATOR_ANNOTATION) == Some(&creator(application)) => return None,
         None if managed => {}
         None => return Some(format!("no label {INSTANCE_LABEL}")),
     }
@@ -75,6 +79,46 @@ pub(crate) fn claimed_by(application: &ApplicationId, target: &ObjectRef, live: 
     Some(format!("application {id:?}"))
 }
 
+/// Whether a rendered object may be applied only over one of the release's own. One of anyone may be applied over what others
+/// made, unless that could delete it: by a policy, as a Job that is made anew, or through the garbage collector.
+pub(crate) fn must_be_ours(target: &ObjectRef, object: &Value) -> bool {
+    let directives = Directives::of(object);
+    directives.ownership == Ownership::Release
+        || !directives.delete_policies.is_empty()
+        || is_job(target)
+        || object.pointer("/metadata/ownerReferences/0").is_some()
+}
+
+/// What to apply over `live`, once its owner has been checked. An object of anyone has no label, so it says who created it.
+pub(crate) fn with_creator<'o>(
+    application: &ApplicationId,
+    target: &ObjectRef,
+    object: &'o Value,
+    live: Option<&Value>,
+) -> Cow<'o, Value> {
+    let mut object = Cow::Borrowed(object);
+    if Directives::of(&object).ownership == Ownership::Release {
+        return object;
+    }
+    let creator = match live {
+        // All releases are one field manager: what this one leaves out is taken off.
+        Some(live) if !must_be_ours(target, &object) && foreign_owner(application, target, live, false).is_some() => {
+            annotation(live, CREATOR_ANNOTATION).map(str::to_owned)
+        }
+        _ => Some(creator(application)),
+    };
+    if let Some(creator) = creator
+        && let Some(Value::Object(annotations)) = object.to_mut().pointer_mut("/metadata/annotations")
+    {
+        annotations.insert(CREATOR_ANNOTATION.to_owned(), creator.into());
+    }
+    object
+}
+
+fn creator(application: &ApplicationId) -> String {
+    format!("{}/{}", application.namespace(), application.label())
+}
+
 /// Whom a value of the instance label names.
 fn owner_of(label: &str) -> String {
     match label.strip_prefix(ApplicationId::MODULE_PREFIX) {
@@ -94,9 +138,8 @@ impl Run<'_> {
         let definitions = plan.definitions.iter().map(|it| &it.object);
         let defined = defined_by(plan.objects().map(|it| &it.object).chain(definitions));
         let hooks: Vec<_> = plan.all_hooks();
-        let own = |ownership: Ownership| ownership == Ownership::Release;
-        let objects = plan.objects().map(|it| (&it.target, own(Directives::of(&it.object).ownership)));
-        let hooks = hooks.iter().map(|hook| (&hook.target, own(Directives::of(&hook.object).ownership)));
+        let objects = plan.objects().map(|it| (&it.target, must_be_ours(&it.target, &it.object)));
+        let hooks = hooks.iter().map(|hook| (&hook.target, must_be_ours(&hook.target, &hook.object)));
         let definitions = plan.definitions.iter().map(|it| (&it.target, false));
         let targets: Vec<(&ObjectRef, bool)> = objects.chain(hooks).chain(definitions).collect();
         let managed: BTreeSet<_> =

@@ -2,7 +2,7 @@
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::Propagation;
-use barbless_domain::release::{Directives, Outcome, StepId, is_kept};
+use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
 use super::ownership::foreign_owner;
@@ -29,6 +29,9 @@ impl Run<'_> {
         uid: Option<String>,
         propagation: Propagation,
     ) -> Result<Ended, ReleaseError> {
+        if is_permanent(self.application(), target) {
+            return Ok(Ended::left(why_kept(self.application(), target)));
+        }
         let Some(uid) = uid else {
             return self
                 .delete_if(target, propagation, |live| {
@@ -68,6 +71,9 @@ impl Run<'_> {
                 Err(error) => return Err(error.into()),
             };
             let at = Target { resource: &resource, object: target };
+            if let Some(why) = at.misplaced() {
+                return Ok(Ended::left(why));
+            }
             let Some(live) = self.cluster.get_in(&at).await? else {
                 match self.cluster.resolve_anew(&target.gvk).await {
                     Ok(anew) if anew.api == resource.api => return Ok(Ended::of(Outcome::Done)),

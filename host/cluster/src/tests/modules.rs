@@ -2,6 +2,7 @@
 
 use barbless_domain::release::history::Action;
 
+use super::ownership::{carry_out, noted};
 use super::records::{now, revision};
 use super::takeovers::{holder, of_helm};
 use super::*;
@@ -99,4 +100,48 @@ async fn a_definition_is_updated_by_its_module_only() {
     }
     let live = cluster.read(&target).await.expect("there");
     assert_eq!(live["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"], "second");
+
+    // It moves to the templates.
+    let mut unserved = definition("second");
+    unserved["spec"]["versions"][0]["served"] = json!(false);
+    for object in [unserved.clone(), noted(unserved, "helm.sh/hook", "pre-install")] {
+        let plan = planned(&cluster, vec![object], &[]).await;
+        assert_eq!(carry_out(&cluster, &plan).await.expect_err("refused"), "UnsafeDefinition");
+    }
+    let moved = planned(&cluster, vec![noted(definition("moved"), "werf.io/delete-policy", "succeeded")], &[]).await;
+    for plan in [&moved, &planned(&cluster, Vec::new(), &moved.inventory()).await, &removal_of(&moved)] {
+        carry_out(&cluster, plan).await.expect("done");
+        assert!(cluster.read(&target).await.expect("there")["metadata"]["deletionTimestamp"].is_null());
+    }
+}
+
+async fn planned(cluster: &Cluster, objects: Vec<Value>, previous: &[InventoryItem]) -> Plan {
+    plan_as(&module(), cluster, ReleaseAction::Install, objects, Vec::new(), previous).await
+}
+
+/// A Namespace, and an object in it with this annotation.
+fn home(name: &str, value: &str) -> Vec<Value> {
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c", "namespace": "home"}});
+    vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "home"}}), noted(map, name, value)]
+}
+
+#[tokio::test]
+async fn a_namespace_stays_with_what_stays_in_it() {
+    let (_devcluster, cluster) = start(false).await;
+    let first = planned(&cluster, home("helm.sh/resource-policy", "keep"), &[]).await;
+    assert_eq!(removal_of(&first).prune, []);
+    for rest in [Vec::new(), home("a", "b").split_off(1)] {
+        assert_eq!(planned(&cluster, rest, &first.inventory()).await.prune, []);
+    }
+}
+
+#[tokio::test]
+async fn a_namespace_is_there_for_the_hooks_in_it() {
+    let (_devcluster, cluster) = start(true).await;
+    let plan = planned(&cluster, home("helm.sh/hook", "pre-install,pre-delete,post-delete"), &[]).await;
+    carry_out(&cluster, &plan).await.expect("installed");
+    let (options, _progress) = options(Duration::from_secs(20));
+    assert_eq!(cluster.uninstall(&removal_of(&plan), &options).await.expect("removed").left, []);
+    assert_eq!(cluster.read(&plan.objects[0].target).await, None);
+    carry_out(&cluster, &removal_of(&plan)).await.expect("a removal that was cut off can be repeated");
 }

@@ -30,7 +30,14 @@ fn hook(name: &str, events: &str, policy: &str) -> Value {
 }
 
 fn forged_item(target: ObjectRef) -> InventoryItem {
-    InventoryItem { target, keep: false, transient: false, propagation: None, delete_dependencies: Vec::new() }
+    InventoryItem {
+        target,
+        keep: false,
+        shared: false,
+        transient: false,
+        propagation: None,
+        delete_dependencies: Vec::new(),
+    }
 }
 
 fn names(targets: &[barbless_domain::identity::ObjectRef]) -> Vec<&str> {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::kinds::is_host_domain;
 use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
-use crate::identity::ApplicationId;
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
 
@@ -75,7 +75,7 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
             );
         }
     }
-    if is_record(&operation.target.name, object) {
+    if passes_for_record(&operation.target, object) {
         return refuse(
             "HostObject",
             operation,
@@ -92,12 +92,20 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
     Ok(())
 }
 
-/// Whether an object of this name is a release record, or would pass for one.
-pub(crate) fn is_record(name: &str, object: &Value) -> bool {
-    // Helm keeps its releases in Secrets and ConfigMaps of this owner label.
-    name.starts_with(RECORD_PREFIX)
-        || object["type"] == "helm.sh/release.v1"
-        || object["metadata"]["labels"]["owner"] == "helm"
+fn can_hold_record(gvk: &Gvk) -> bool {
+    gvk.is_core("Secret") || gvk.is_core("ConfigMap")
+}
+
+/// Whether an object of this kind and name is a release record.
+pub(super) fn is_record(gvk: &Gvk, name: &str, object: &Value) -> bool {
+    can_hold_record(gvk) && (name.starts_with(RECORD_PREFIX) || object["type"] == "helm.sh/release.v1")
+}
+
+/// Whether writing an object would change or forge a release record. Helm selects its records by label alone, and so do we
+/// among ConfigMaps.
+pub(crate) fn passes_for_record(target: &ObjectRef, object: &Value) -> bool {
+    is_record(&target.gvk, &target.name, object)
+        || (can_hold_record(&target.gvk) && object["metadata"]["labels"]["owner"] == "helm")
 }
 
 /// Whether an object is a part of the operator.

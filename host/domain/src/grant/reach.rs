@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::{Decision, Grant, Permission, Verb, deny, has_host_label, is_record, kinds, matches_glob};
+use super::object::is_record;
+use super::{Decision, Grant, Permission, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 
 /// Where objects are.
@@ -117,13 +118,12 @@ impl<'a> Wanted<'a> {
 pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Value) -> bool {
     let metadata = &object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
-    let is = |kind: &str| gvk.group.is_empty() && gvk.kind == kind;
-    let is_record = (is("Secret") || is("ConfigMap")) && is_record(name, object);
+    let is_record = is_record(gvk, name, object);
     if !application.is_module() {
         let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
         return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));
     }
     let place = Place::of(metadata["namespace"].as_str().unwrap_or_default());
-    let is_hidden = is_record || (is("Secret") && has_host_label(object));
+    let is_hidden = is_record || (gvk.is_core("Secret") && has_host_label(object));
     !is_hidden && Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place }.is_in(grant)
 }

@@ -7,10 +7,12 @@ use serde_json::{Map, Value};
 use super::directives::{Directives, Ownership, Phase};
 use super::helm::{HOOK_ANNOTATION, HookMark, hook_mark, sort_hooks};
 use super::{
-    APPLICATION_ANNOTATION, HERITAGE, HERITAGE_LABEL, HelmHook, HookEvent, MAINTENANCE_LABEL, MODULE_LABEL,
-    OBJECTS_MAX, PlanInput, Problem, Refused, ReleaseObject, Rendered,
+    APPLICATION_ANNOTATION, CREATOR_ANNOTATION, HERITAGE, HERITAGE_LABEL, HelmHook, HookEvent, MAINTENANCE_LABEL,
+    MODULE_LABEL, OBJECTS_MAX, PlanInput, Problem, Refused, ReleaseObject, Rendered,
 };
-use crate::grant::{INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, is_record};
+use crate::grant::{
+    INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, passes_for_record,
+};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 
 /// Rendered objects, sorted by what becomes of them.
@@ -109,7 +111,7 @@ impl Judge<'_> {
     fn definition(&mut self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
         drop_nulls(&mut object);
         let target = self.target(&mut object, &source)?;
-        if target.gvk.kind != "CustomResourceDefinition" || target.gvk.group != "apiextensions.k8s.io" {
+        if !target.gvk.is_definition() {
             return Err(Problem {
                 reason: "BadManifest".to_owned(),
                 source_file: source,
@@ -202,7 +204,6 @@ impl Judge<'_> {
             return Err(problem("BadManifest", target.to_string(), why.to_owned(), hint));
         }
         let application = self.input.application;
-        // What belongs to nobody keeps the labels that it was rendered with.
         if let Some(owner) = object.pointer("/metadata/labels").and_then(|labels| labels.get(INSTANCE_LABEL)?.as_str())
             && let Some(module) = owner.strip_prefix(ApplicationId::MODULE_PREFIX)
             && owner != application.label()
@@ -312,7 +313,7 @@ pub fn belongs_to_host(application: &ApplicationId, target: &ObjectRef, object: 
     });
     if defines || (target.gvk.group == HOST_GROUP && is_host_kind(application, &target.gvk.kind)) {
         Some("the kind belongs to the host")
-    } else if is_record(&target.name, object) {
+    } else if passes_for_record(target, object) {
         Some("release records belong to the host")
     } else if application.is_module() && has_host_label(object) {
         Some("the object belongs to the host")
@@ -321,13 +322,28 @@ pub fn belongs_to_host(application: &ApplicationId, target: &ObjectRef, object: 
     }
 }
 
+impl PlanInput<'_> {
+    /// The kinds whose scope [`super::plan`] asks for, those inside of lists included.
+    #[must_use]
+    pub fn kinds(&self) -> BTreeSet<Gvk> {
+        let objects = self.rendered.iter().chain(&self.definitions).flat_map(|it| match &it.object["items"] {
+            Value::Array(items) if is_list(&it.object) => items.as_slice(),
+            _ => std::slice::from_ref(&it.object),
+        });
+        objects.filter_map(|object| ObjectRef::of(object).ok()).map(|it| it.gvk).collect()
+    }
+}
+
+/// A custom resource may be called "AccessList", but then it has a name.
+fn is_list(object: &Value) -> bool {
+    object["kind"].as_str().is_some_and(|kind| kind.ends_with("List")) && object.pointer("/metadata/name").is_none()
+}
+
 /// Puts the items of `List` objects in place of them.
 fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Rendered> {
     let mut expanded = Vec::with_capacity(rendered.len());
     for Rendered { mut object, source } in rendered {
-        // A custom resource may be called "AccessList", but then it has a name.
-        let is_list = object.get("kind").and_then(Value::as_str).is_some_and(|kind| kind.ends_with("List"))
-            && object.pointer("/metadata/name").is_none();
+        let is_list = is_list(&object);
         match object.get_mut("items").map(Value::take) {
             Some(Value::Array(items)) if is_list => {
                 expanded.extend(items.into_iter().map(|object| Rendered { object, source: source.clone() }));
@@ -357,7 +373,7 @@ fn defined_kinds<'a>(rendered: impl IntoIterator<Item = &'a Rendered>) -> BTreeM
     let text = |object: &Value, pointer: &str| object.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     rendered
         .into_iter()
-        .filter(|it| text(&it.object, "/kind").as_deref() == Some("CustomResourceDefinition"))
+        .filter(|it| ObjectRef::of(&it.object).is_ok_and(|target| target.gvk.is_definition()))
         .filter_map(|it| {
             let scope = match text(&it.object, "/spec/scope")?.as_str() {
                 "Cluster" => Scope::Cluster,
@@ -394,7 +410,7 @@ fn metadata_of(object: &mut Value) -> Result<&mut Map<String, Value>, String> {
     object.get_mut("metadata").and_then(Value::as_object_mut).ok_or_else(|| "metadata is no map".to_owned())
 }
 
-/// Puts the namespace on the object, and takes off what only the API server writes.
+/// Puts the namespace on the object, and takes off what only the API server writes and what says whose it is.
 fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
     let metadata = metadata_of(object)?;
     for set_by_server in
@@ -407,9 +423,11 @@ fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
     } else {
         metadata.insert("namespace".to_owned(), target.namespace.clone().into());
     }
-    for field in ["labels", "annotations"] {
+    for (field, mark) in
+        [("labels", INSTANCE_LABEL), ("annotations", APPLICATION_ANNOTATION), ("annotations", CREATOR_ANNOTATION)]
+    {
         if metadata.contains_key(field) {
-            text_map(metadata, field)?;
+            text_map(metadata, field)?.retain(|name, _| name != mark);
         }
     }
     Ok(())

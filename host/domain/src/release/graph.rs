@@ -189,9 +189,11 @@ impl Graph {
         gate
     }
 
-    /// The objects of a release, which are in order of installation.
+    /// The objects of a release, which are in order of installation, after the hooks `before`. Only the Namespaces that
+    /// these hooks are in come earlier.
     pub(super) fn objects(
         &mut self,
+        before: Option<(HookEvent, &[HelmHook])>,
         objects: &[(ReleaseObject, Directives)],
         defined: &BTreeSet<(String, String)>,
         gate: Vec<StepId>,
@@ -201,8 +203,19 @@ impl Graph {
         let mut of_object: BTreeMap<usize, OfObject> = BTreeMap::new();
         let mut gate = gate;
         let mut stages: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-        for (index, group) in groups.iter().enumerate() {
-            stages.entry(group.stage).or_default().push(index);
+        let needed: BTreeSet<&String> =
+            before.iter().flat_map(|(_, hooks)| *hooks).map(|it| &it.target.namespace).collect();
+        let mut early = Vec::new();
+        for (index, (group, (ReleaseObject { target, .. }, directives))) in groups.iter().zip(objects).enumerate() {
+            if target.gvk.is_core("Namespace") && needed.contains(&target.name) && directives.dependencies.is_empty() {
+                early.push(index);
+            } else {
+                stages.entry(group.stage).or_default().push(index);
+            }
+        }
+        if let Some((event, hooks)) = before {
+            gate = self.stage(0, &early, objects, &groups, &mut of_object, gate);
+            gate = self.hooks(event, hooks, gate);
         }
         for (stage, members) in stages {
             gate = self.stage(stage, &members, objects, &groups, &mut of_object, gate);

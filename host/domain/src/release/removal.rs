@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::graph::{DeleteCause, Graph, sort_for_removal};
 use super::order::{self, Part};
 use super::{HelmHook, HookEvent, InventoryItem, Plan, ReleaseAction};
-use crate::identity::ApplicationId;
+use crate::identity::{ApplicationId, ObjectRef};
 
 /// What a removal is made of.
 #[derive(Debug, Clone)]
@@ -24,17 +24,53 @@ pub struct RemovalInput<'a> {
     pub skip_hooks: bool,
 }
 
+/// Whether an object is never deleted, and changed only as [`super::check_definition`] allows: a definition of a module, from
+/// whichever folder. It may have been in `crds/` before.
+#[must_use]
+pub fn is_permanent(application: &ApplicationId, target: &ObjectRef) -> bool {
+    application.is_module() && target.gvk.is_definition()
+}
+
+/// Why an object of [`Plan::kept`] stays.
+#[must_use]
+pub fn why_kept(application: &ApplicationId, target: &ObjectRef) -> &'static str {
+    if is_permanent(application, target) {
+        "the CRDs of a module are never deleted"
+    } else if target.gvk.is_core("Namespace") {
+        "its resource policy keeps it, or an object in it stays"
+    } else {
+        "its resource policy keeps it"
+    }
+}
+
+/// Divides what a release gives up. A Namespace would take everything in it along, so it stays if it is `in_use` or has a
+/// kept object.
+pub(super) fn kept_and_going<'a: 'n, 'n>(
+    application: &ApplicationId,
+    items: impl Iterator<Item = &'a InventoryItem> + Clone,
+    mut in_use: BTreeSet<&'n str>,
+) -> (Vec<&'a InventoryItem>, Vec<&'a InventoryItem>) {
+    in_use.extend(items.clone().filter(|item| item.keep).map(|item| item.target.namespace.as_str()));
+    items.partition(|InventoryItem { target, keep, .. }| {
+        *keep
+            || is_permanent(application, target)
+            || (target.gvk.is_core("Namespace") && in_use.contains(target.name.as_str()))
+    })
+}
+
 /// Plans the removal of a release: hooks before; webhooks, custom resources before their definition and while their
-/// operator still runs, workloads, definitions, and at last configuration and accounts; hooks after.
+/// operator still runs, workloads, definitions, and at last configuration and accounts; hooks after; the Namespaces that
+/// these hooks are in.
 #[must_use]
 pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
     let mut parts: BTreeMap<u8, Vec<&InventoryItem>> = BTreeMap::new();
-    let mut kept = Vec::new();
-    for item in input.inventory {
-        if item.keep {
-            kept.push(item.target.clone());
-            continue;
-        }
+    let hooks = if input.skip_hooks { BTreeMap::new() } else { input.hooks.clone() };
+    let of = |event: HookEvent| hooks.get(&event).map_or(&[] as &[HelmHook], Vec::as_slice);
+    let (kept, going) = kept_and_going(input.application, input.inventory.iter(), BTreeSet::new());
+    let needed: BTreeSet<&String> = of(HookEvent::PostDelete).iter().map(|it| &it.target.namespace).collect();
+    let (last, going): (Vec<_>, Vec<_>) =
+        going.into_iter().partition(|it| it.target.gvk.is_core("Namespace") && needed.contains(&it.target.name));
+    for item in going {
         let gvk = &item.target.gvk;
         let part = match Part::of(gvk, input.defined.contains(&(gvk.group.clone(), gvk.kind.clone()))) {
             Part::Admission => 0,
@@ -47,8 +83,6 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
         };
         parts.entry(part).or_default().push(item);
     }
-    let hooks = if input.skip_hooks { BTreeMap::new() } else { input.hooks.clone() };
-    let of = |event: HookEvent| hooks.get(&event).map_or(&[] as &[HelmHook], Vec::as_slice);
     let mut graph = Graph::default();
     let mut gate = graph.hooks(HookEvent::PreDelete, of(HookEvent::PreDelete), Vec::new());
     let mut prune = Vec::new();
@@ -57,7 +91,9 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
         gate = graph.removals(&items, DeleteCause::Removed, gate);
         prune.extend(items.iter().map(|item| item.target.clone()));
     }
-    graph.hooks(HookEvent::PostDelete, of(HookEvent::PostDelete), gate);
+    gate = graph.hooks(HookEvent::PostDelete, of(HookEvent::PostDelete), gate);
+    graph.removals(&last, DeleteCause::Removed, gate);
+    prune.extend(last.iter().map(|item| item.target.clone()));
     let notes = std::mem::take(&mut graph.notes);
     let (steps, notes) = match graph.finish() {
         Ok(steps) => (steps, notes),
@@ -79,7 +115,7 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
         steps,
         previous: input.inventory.iter().map(|item| item.target.clone()).collect(),
         prune,
-        kept,
+        kept: kept.into_iter().map(|item| item.target.clone()).collect(),
         notes,
         ..Plan::empty(input.application, input.package, ReleaseAction::Uninstall)
     }

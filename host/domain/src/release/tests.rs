@@ -105,7 +105,7 @@ fn item(api_version: &str, kind: &str, name: &str, keep: bool) -> InventoryItem 
         namespace: "demo".to_owned(),
         name: name.to_owned(),
     };
-    InventoryItem { target, keep, transient: false, propagation: None, delete_dependencies: Vec::new() }
+    InventoryItem { target, keep, shared: false, transient: false, propagation: None, delete_dependencies: Vec::new() }
 }
 
 fn names(objects: &[ReleaseObject]) -> Vec<String> {
@@ -510,4 +510,12 @@ fn a_module_brings_nothing_in_the_name_of_the_host_or_of_another_module() {
         let planned = plan(input(&module, vec![object.clone()], &[]), scope_of, |_| true);
         assert_eq!(planned.as_ref().err().map(Refused::reason), expected, "{object}");
     }
+}
+
+#[test]
+fn only_a_real_definition_defines_a_kind() {
+    let mut fake = object("example.org/v1", "CustomResourceDefinition", "fake");
+    fake["spec"] = json!({"group": "example.org", "scope": "Namespaced", "names": {"kind": "Mystery"}});
+    let refused = plan_of(vec![fake, object("example.org/v1", "Mystery", "m")], &[]).expect_err("refused");
+    assert_eq!(refused.reason(), "KindNotServed");
 }

@@ -122,3 +122,13 @@ fn a_module_neither_mounts_a_record_nor_touches_what_its_namesake_owns() {
     assert_eq!(touches(module(), &of("web")), "ForeignObject");
     assert_eq!(touches(app(), &of("module.web")), "ForeignObject");
 }
+
+#[test]
+fn the_label_of_helm_hides_nothing_and_protects_only_what_helm_would_read() {
+    let object = json!({"metadata": {"name": "x", "namespace": "shop", "labels": {"owner": "helm"}}});
+    for (kind, expected) in [("Service", "Allow"), ("Secret", "HostObject"), ("ConfigMap", "HostObject")] {
+        let operation = Operation { target: target("v1", kind, "shop", "x"), ..apply(json!({})) };
+        assert_eq!(reason(allows_object(&module(), &operation, &object)), expected);
+        assert!(sees(&module(), &within(&["*"]), &operation.target.gvk, &object), "{kind}");
+    }
+}

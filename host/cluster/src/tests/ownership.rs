@@ -1,0 +1,82 @@
+//! A release neither deletes nor adopts what it did not create.
+
+use barbless_domain::grant::INSTANCE_LABEL;
+
+use super::*;
+
+pub(super) async fn carry_out(cluster: &Cluster, plan: &Plan) -> Result<(), String> {
+    let (options, _progress) = options(Duration::from_secs(20));
+    cluster.apply_release(plan, &options).await.map(drop).map_err(|error| error.reason().to_owned())
+}
+
+pub(super) fn noted(mut object: Value, name: &str, value: &str) -> Value {
+    object["metadata"]["annotations"][name] = value.into();
+    object
+}
+
+fn of_anyone(object: Value) -> Value {
+    noted(object, "werf.io/ownership", "anyone")
+}
+
+fn job(image: &str) -> Value {
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j", "namespace": "demo"}, "spec": {
+        "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": image}]}},
+    }})
+}
+
+#[tokio::test]
+async fn a_target_with_a_namespace_never_reaches_a_cluster_scoped_object() {
+    let (_devcluster, cluster) = start(false).await;
+    let namespace =
+        |name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "namespace": "demo"}});
+    let victim = reference("v1", "Namespace", "", "other");
+    let before = cluster.read(&victim).await;
+    let forged = InventoryItem::of_objects([&namespace("other")]);
+    carry_out(&cluster, &removal(&forged, &BTreeMap::new())).await.expect("it is left");
+    assert_eq!(cluster.read(&victim).await, before);
+
+    // As if the kind had come to be served, in another scope, after the plan was made.
+    let mut plan = plan_for(&cluster, vec![namespace("new")], &[]).await;
+    plan.objects[0].target.namespace = "demo".to_owned();
+    assert_eq!(carry_out(&cluster, &plan).await.expect_err("refused"), "BadRequest");
+}
+
+#[tokio::test]
+async fn an_object_of_anyone_that_was_there_is_not_deleted() {
+    let (_devcluster, cluster) = start(false).await;
+    let map = config_map("c", json!({}));
+    cluster.put(map.clone()).await;
+    cluster.put(job("theirs")).await;
+    let mut orphan = map.clone();
+    orphan["metadata"]["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "Secret", "name": "x", "uid": "0"}]);
+    let policies = ["before-creation", "before-creation-if-immutable", "succeeded", "failed"];
+    let by_policy = policies.map(|policy| noted(map.clone(), "werf.io/delete-policy", policy));
+    for object in by_policy.into_iter().chain([orphan, job("ours")]) {
+        let plan = plan_for(&cluster, vec![of_anyone(object)], &[]).await;
+        assert_eq!(carry_out(&cluster, &plan).await.expect_err("refused"), "ObjectNotOwned");
+    }
+}
+
+#[tokio::test]
+async fn an_object_of_anyone_is_adopted_neither_by_marks_nor_by_the_next_revision() {
+    let (_devcluster, cluster) = start(false).await;
+    let map = config_map("c", json!({}));
+    cluster.put(map.clone()).await;
+    let mut marked = noted(of_anyone(map.clone()), "packages.deckhouse.io/created-by", "demo/web");
+    marked["metadata"]["labels"] = json!({INSTANCE_LABEL: "web"});
+    let first = plan_for(&cluster, vec![marked], &[]).await;
+    carry_out(&cluster, &first).await.expect("applied");
+    let second = plan_for(&cluster, vec![map], &first.inventory()).await;
+    assert_eq!(carry_out(&cluster, &second).await.expect_err("refused"), "ObjectNotOwned");
+}
+
+#[tokio::test]
+async fn an_object_of_anyone_is_made_anew_by_the_release_that_created_it() {
+    for (name, value) in [("werf.io/delete-policy", "before-creation"), ("werf.io/deploy-on", "pre-install")] {
+        let (_devcluster, cluster) = start_fast().await;
+        for image in ["a", "b", "c"] {
+            let plan = plan_for(&cluster, vec![noted(of_anyone(job(image)), name, value)], &[]).await;
+            assert_eq!(carry_out(&cluster, &plan).await, Ok(()), "{value} {image}");
+        }
+    }
+}
