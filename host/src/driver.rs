@@ -101,11 +101,9 @@ impl Handle {
         self.state.copy()
     }
 
-    /// Its own values, unless they are made of defaults in place of settings that are not valid.
+    /// Its own values, once it has had valid settings.
     pub(crate) fn values(&self) -> Option<Arc<serde_json::Value>> {
-        let context = self.context.upgrade()?;
-        let data = context.instance.data();
-        Some(data.values.as_ref().filter(|_| data.unrestored.is_none() && !data.wanted.is_null())?.own())
+        Some(self.context.upgrade()?.instance.data().valid_values()?.own())
     }
 
     /// How many objects the release had when it was applied last.

@@ -73,7 +73,8 @@ impl TrustStore {
     /// If the API server refuses or does not answer.
     pub async fn publish_to_modules(&self, endpoint: &Endpoint) -> Result<(), Error> {
         if self.modules {
-            self.cluster.refresh_webhooks(&endpoint.namespace, Some(endpoint), false).await?;
+            let (_, written) = self.cluster.refresh_webhooks(&endpoint.namespace, Some(endpoint), false).await?;
+            written?;
         }
         Ok(())
     }

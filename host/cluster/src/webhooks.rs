@@ -38,28 +38,29 @@ impl Cluster {
         Ok(None)
     }
 
-    /// Lists the registrations of the operator of a namespace, and brings them up to date with its endpoint.
+    /// Lists the registrations of the operator of a namespace, and brings them up to date with its endpoint. One that cannot
+    /// be written does not keep the others from it; the first such error comes with the list.
     ///
     /// # Errors
-    /// If the API server refuses or does not answer.
+    /// If they cannot be listed.
     pub async fn refresh_webhooks(
         &self,
         namespace: &str,
         endpoint: Option<&Endpoint>,
         as_leader: bool,
-    ) -> Result<Vec<ObjectRef>, Error> {
-        let mut found = Vec::new();
+    ) -> Result<(Vec<ObjectRef>, Result<(), Error>), Error> {
+        let (mut found, mut written) = (Vec::new(), Ok(()));
         for kind in WebhookKind::ALL {
             for live in self.list(&kind.gvk(), None, &format!("{OPERATOR_LABEL}={namespace}")).await? {
                 let object = kind.object(metadata(&live, "name").unwrap_or_default());
                 if let Some(endpoint) = endpoint.filter(|it| it.refreshed(kind, &live, as_leader) != live) {
-                    Box::pin(self.rewrite(&object, MANAGER, |live| Some(endpoint.refreshed(kind, &live?, as_leader))))
-                        .await?;
+                    let refreshed = |live: Option<Value>| Some(endpoint.refreshed(kind, &live?, as_leader));
+                    written = written.and(Box::pin(self.rewrite(&object, MANAGER, refreshed)).await);
                 }
                 found.push(object);
             }
         }
-        Ok(found)
+        Ok((found, written))
     }
 
     /// Creates a webhook configuration, or replaces it as a whole.

@@ -26,7 +26,7 @@ mod phases;
 mod task;
 mod work;
 
-use decision::{Decision, Verdict};
+use decision::{Decision, SWITCHED_OFF, Verdict};
 use graph::Tier;
 pub use graph::{Cycle, Graph, ModuleId};
 pub use inspect::ModuleView;
@@ -223,7 +223,7 @@ impl Scheduler {
             busy_since: None,
             paused: None,
             now: Time::default(),
-            out: Vec::new(),
+            out: found.keys().map(|id| Output::Tell(*id, Box::new(Event::Found))).collect(),
         };
         let startup = vec![
             Task::ModuleEnsureHooks,
@@ -317,6 +317,10 @@ impl Scheduler {
             }
             // The module knows what that means for it, and asks for a turn.
             self.tell(id, Event::Observed(desired));
+            // That needs no decision, and the webhooks of the module may keep one from being made.
+            if enabled == Some(false) && id != ModuleId::GLOBAL {
+                self.set_verdict(id, Verdict::Disabled(vec![SWITCHED_OFF.to_owned()]));
+            }
         }
         if switched {
             self.request_converge(Reason::KubeConfigChanged);
@@ -360,6 +364,13 @@ impl Scheduler {
         };
         if converges {
             self.request_converge(Reason::KubeConfigChanged);
+        }
+    }
+
+    fn set_verdict(&mut self, id: ModuleId, verdict: Verdict) {
+        if verdict != self.modules[id.0].verdict {
+            self.tell(id, Event::Requirements(verdict.against().cloned().unwrap_or_default()));
+            self.modules[id.0].verdict = verdict;
         }
     }
 

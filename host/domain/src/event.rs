@@ -137,6 +137,8 @@ pub enum Event {
     Tracking(Tracking),
     /// Modules are being installed or configured, or no longer: meanwhile an application begins nothing.
     Paused(bool),
+    /// An earlier process has left something of the module, whatever its status says.
+    Found,
     /// A module gets a turn, or loses it. The effect that is under way goes on.
     Turn(Option<Turn>),
     /// Why the converges do not come to an end, or that they did; for the global hooks.

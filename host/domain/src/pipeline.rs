@@ -140,6 +140,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
                 app.requirements(unmet, now, &mut out);
             }
         }
+        Event::Found => app.release = true,
         Event::Turn(turn) => app.take_turn(turn, now, &mut out),
         Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
         Event::Tick => app.tick(now),
@@ -255,7 +256,13 @@ impl App {
         let moves = !self.lifecycle_waits() && (!self.is_held() || self.may_ask());
         let lifecycle = self.lifecycle.wake().filter(|at| moves && *at != Time::NEVER);
         let drift = self.next_drift.filter(|_| self.lifecycle.is_empty());
-        self.hooks_wake().into_iter().chain(lifecycle).chain(drift).chain(self.quiet_until).min()
+        self.hooks_wake()
+            .into_iter()
+            .chain(lifecycle)
+            .chain(drift)
+            .chain(self.quiet_until)
+            .chain(self.turns.withdraw_at)
+            .min()
     }
 
     pub(crate) fn facts(&self) -> &Facts {
@@ -468,7 +475,7 @@ impl App {
         if let Some(name) = owner {
             self.hook_answered(&name, &answer, now, out);
         } else {
-            self.prelude_answered(ticket, answer, now, out);
+            self.aside_answered(ticket, answer, now, out);
         }
     }
 

@@ -183,6 +183,13 @@ pub(super) struct Data {
     pub(super) seed: Option<Seed>,
 }
 
+impl Data {
+    /// The values, unless they are made of defaults in place of settings that are not valid.
+    pub(super) fn valid_values(&self) -> Option<&Values> {
+        self.values.as_ref().filter(|_| self.unrestored.is_none())
+    }
+}
+
 /// A package whose components are compiled, linked and described.
 pub(super) struct LoadedPackage {
     pub(super) package: Arc<Package>,

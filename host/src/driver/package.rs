@@ -230,12 +230,13 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
     let patches = patches.only_of(&hooks);
+    let refused = context.instance.id.is_module() && data.wanted.is_null();
     let values = match restored(&candidate, data.wanted.clone(), &patches) {
-        Ok((values, unfit)) => {
+        Ok((values, unfit)) if !refused => {
             tell(context, &unfit);
             Some(values)
         }
-        Err(_) => {
+        _ => {
             let values = restored(&candidate, Value::Null, &patches).ok().map(|(values, _)| values);
             data.unrestored = Some(patches);
             values

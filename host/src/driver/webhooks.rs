@@ -46,7 +46,10 @@ impl Registrar {
 
     /// Takes over what earlier leaders registered; before any module starts.
     pub(crate) async fn resume(&self) -> Result<(), Error> {
-        let found = self.cluster.refresh_webhooks(&self.namespace, self.endpoint().as_ref(), true).await?;
+        let (found, written) = self.cluster.refresh_webhooks(&self.namespace, self.endpoint().as_ref(), true).await?;
+        if let Err(error) = written {
+            tracing::warn!(error = error.chain(), "a webhook is not brought up to date before its module runs");
+        }
         locked(&self.registered).extend(found);
         Ok(())
     }

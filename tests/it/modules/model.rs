@@ -259,6 +259,7 @@ fn schedule(seed: u64, loops: bool) {
         if let Some(app) = &member.app {
             let state = if enabled { "Ready" } else { "Disabled" };
             assert_eq!((app.status().summary.state.as_str(), app.is_listening()), (state, enabled), "{name}: {app:?}");
+            assert_eq!(member.registered, enabled, "the webhooks of {name}");
             assert!(!enabled || app.is_idle(), "{name}: {app:?}");
         }
     }

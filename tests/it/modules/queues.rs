@@ -391,7 +391,7 @@ fn b72_disabling_a_module_stops_its_run() {
     rig.steps.clear();
     rig.wish("a", |it| it.enabled = Some(false));
     rig.settle();
-    assert_eq!(only(&rig.steps, "a "), ["a cancel", "a webhooks", "a uninstall"]);
+    assert_eq!(only(&rig.steps, "a "), ["a webhooks", "a cancel", "a uninstall"]);
     assert!(rig.scheduler.is_idle());
 }
 

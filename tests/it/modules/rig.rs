@@ -76,6 +76,8 @@ pub(super) struct Member {
     /// Its enabled component says no beside this module.
     pub(super) shuns: &'static str,
     pub(super) wish: Wish,
+    /// Its webhooks are.
+    pub(super) registered: bool,
     /// The settings of its release.
     pub(super) released: Option<Value>,
     /// Its enabled component says no to the setting `off`.
@@ -150,6 +152,9 @@ impl Rig {
             });
             member.wish.desired.recorded = member.recorded.clone();
             (member.inbox, member.flying, member.observed) = Default::default();
+        }
+        for (_, member) in &mut self.members {
+            member.registered &= member.released.is_some() || member.recorded.provides().is_some();
         }
         let present = self.members.iter().filter(|(_, it)| it.released.is_some() || it.recorded.has_begun());
         let present = present.map(|(id, it)| (*id, it.recorded.provides().map(|it| it.parse().unwrap()))).collect();
@@ -350,7 +355,10 @@ impl Rig {
                 self.members[index].1.recorded.suspension_step = *step;
                 Answer::Persisted(*step)
             }
-            (_, Effect::SetWebhooks { registered, .. }) => Answer::Registered(*registered),
+            (_, Effect::SetWebhooks { registered, .. }) => {
+                self.members[index].1.registered = *registered;
+                Answer::Registered(*registered)
+            }
             (_, Effect::CheckDrift { .. }) => Answer::Missing(self.members[index].1.released.is_none().into()),
             (done, Effect::Configure { settings, .. }) => {
                 self.members[index].1.configured = settings.clone();

@@ -65,3 +65,22 @@ fn after_a_restart_applications_get_what_was_installed_even_while_a_global_hook_
         assert_eq!((&rig.provided, rig.paused), (&before, false));
     }
 }
+
+#[test]
+fn webhooks_that_block_main_have_their_hooks_loaded_and_go_when_their_module_is_switched_off() {
+    let mut rig = two_modules();
+    // It has a release, and no status that says so.
+    (rig.member("a").hooks, rig.member("a").fails) = (vec![hook("h", &[Stage::AfterHelm])], Some("afterHelm"));
+    rig.member("global").hooks = vec![hook("h", &[Stage::BeforeAll])];
+    rig.settle();
+    (rig.member("global").fails, rig.member("b").fails) = (Some("beforeAll"), Some("load"));
+    rig.restart();
+    rig.settle();
+    assert!(rig.app("a").loaded().is_some());
+    for name in ["a", "b"] {
+        assert!(rig.member(name).registered);
+        rig.wish(name, |it| it.enabled = Some(false));
+        rig.settle();
+        assert!(!rig.member(name).registered && rig.member(name).released.is_some());
+    }
+}

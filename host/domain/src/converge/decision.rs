@@ -13,6 +13,8 @@ use super::graph::{Graph, ModuleId};
 use crate::module::{Module, values_key};
 use crate::requirement::Platform;
 
+pub(super) const SWITCHED_OFF: &str = "its ModuleConfig disables it";
+
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Verdict {
     Enabled,
@@ -61,8 +63,8 @@ impl Decision {
             platform.modules.remove(&module.name);
             let key = values_key(&module.name) + "Enabled";
             let why_not = match (switch(id), platform.values.get(&key).and_then(Value::as_bool)) {
+                (Some(false), _) => Some(SWITCHED_OFF.to_owned()),
                 _ if !module.available => Some("this edition of the platform does not have it".to_owned()),
-                (Some(false), _) => Some("its ModuleConfig disables it".to_owned()),
                 (None, Some(false)) => Some(format!("the global value {key} disables it")),
                 (None, None) if !module.in_bundle && !required.contains(&&module.name) => {
                     Some("it is not in the bundle, and no ModuleConfig enables it".to_owned())

@@ -127,14 +127,11 @@ impl Scheduler {
         let (Decision { platform, doubtful, verdicts, .. }, graph) =
             (std::mem::take(&mut self.decision), Arc::clone(&self.graph));
         for ((id, module), verdict) in graph.iter().zip(verdicts) {
-            if verdict != self.modules[id.0].verdict {
-                self.tell(id, Event::Requirements(verdict.against().cloned().unwrap_or_default()));
-            }
+            self.set_verdict(id, verdict);
             let needs = graph.needs(id).iter().map(|need| &self.modules[need.0]).filter(|need| need.is_enabled());
             let tier = needs.map(|need| need.tier).fold(Tier::of(module), Tier::max);
             let standing = &mut self.modules[id.0];
-            (standing.verdict, standing.tier) = (verdict, tier);
-            standing.due = standing.is_enabled();
+            (standing.due, standing.tier) = (standing.is_enabled(), tier);
             standing.ensured &= standing.is_enabled() || !module.has_crds;
         }
         self.out.push(Output::Decided(Arc::clone(&platform)));

@@ -116,15 +116,18 @@ pub(crate) fn has_host_label(object: &Value) -> bool {
 /// Whether the `spec` of an object of a module names a release record. Every module may run Pods beside the records of all
 /// modules, and a Pod reads what it mounts.
 pub(super) fn refers_to_record(application: &ApplicationId, object: &Value) -> bool {
-    fn names_one(value: &Value) -> bool {
-        match value {
-            Value::String(text) => text.strip_prefix(RECORD_PREFIX).is_some_and(|rest| rest.contains(".v")),
-            Value::Array(items) => items.iter().any(names_one),
-            Value::Object(members) => members.values().any(names_one),
-            _ => false,
+    application.is_module() && !records_named_in(&object["spec"]).is_empty()
+}
+
+pub(super) fn records_named_in(value: &Value) -> BTreeSet<&str> {
+    match value {
+        Value::String(text) if text.strip_prefix(RECORD_PREFIX).is_some_and(|rest| rest.contains(".v")) => {
+            [text.as_str()].into()
         }
+        Value::Array(items) => items.iter().flat_map(records_named_in).collect(),
+        Value::Object(members) => members.values().flat_map(records_named_in).collect(),
+        _ => BTreeSet::new(),
     }
-    application.is_module() && names_one(&object["spec"])
 }
 
 /// Do the fields that name an object, as far as they are there, name the target?

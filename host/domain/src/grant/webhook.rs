@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::object::{HOST_LABEL, RECORD_PREFIX, is_host_mark};
+use super::object::{HOST_LABEL, RECORD_PREFIX, is_host_mark, records_named_in};
 use super::reach::{Place, Wanted};
 use super::{Denial, Grant, Scope, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk};
@@ -25,7 +25,7 @@ pub struct Interception {
     operator_namespace: Option<String>,
     /// Patterns for the names of the host's objects.
     spared_names: Vec<String>,
-    /// The operator's roles are known by their label. Only the stored one counts, or anybody could slip past with it.
+    /// The operator's roles and Secrets are known by their label. Only the stored one counts, or anybody could slip past.
     spares_labelled: bool,
     lines: Vec<Line>,
 }
@@ -77,7 +77,7 @@ impl Interception {
             plural: plural.to_owned(),
             operator_namespace: grant.operator_namespace.clone(),
             spared_names,
-            spares_labelled: gvk.group == "rbac.authorization.k8s.io",
+            spares_labelled: gvk.group == "rbac.authorization.k8s.io" || (gvk.group.is_empty() && gvk.kind == "Secret"),
             lines,
         })
     }
@@ -147,6 +147,13 @@ pub(crate) fn tampered(before: &Value, after: &Value) -> Option<String> {
         .chain(secret_type);
     if let Some(pointer) = fixed.find(|pointer| before.pointer(pointer) != after.pointer(pointer)) {
         return Some(pointer.to_owned());
+    }
+    if !records_named_in(&after["spec"]).is_subset(&records_named_in(&before["spec"])) {
+        return Some("a reference to a release record".to_owned());
+    }
+    let passes_for = |object| (has_host_label(object), super::is_record("", object));
+    if passes_for(before) != passes_for(after) {
+        return Some("the host's labels".to_owned());
     }
     let field = ["labels", "annotations", "finalizers"].into_iter().find(|it| marks(before, it) != marks(after, it))?;
     Some(format!("the host's {field}"))

@@ -358,7 +358,7 @@ impl App {
                 self.facts.suspended();
                 // A module starts anew each time that it is enabled.
                 if self.id.is_module() {
-                    (self.started, self.turns.schedules) = (false, false);
+                    (self.started, self.release, self.turns.schedules) = (false, false, false);
                     self.started_hooks.clear();
                 }
             }

@@ -61,6 +61,10 @@ pub(super) struct Turns {
     pub(super) schedules: bool,
     /// Whether its webhooks are registered, if that is known.
     pub(super) webhooks: Option<bool>,
+    /// The effect that withdraws them out of turn.
+    withdrawing: Option<Ticket>,
+    /// When that is tried again.
+    pub(super) withdraw_at: Option<Time>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,6 +102,7 @@ impl App {
     pub(crate) fn is_held(&self) -> bool {
         match (self.lifecycle.head().map(|head| &head.task), &self.turns.current) {
             _ if !self.id.is_module() => *self.paused,
+            _ if self.turns.withdrawing.is_some() => true,
             (Some(Task::CheckDrift), _) | (_, Some((_, Progress::Loading | Progress::Working))) => false,
             // Its webhooks may be registered, and whatever runs before it may need their answers.
             (Some(Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_)), _) => !self.is_present(),
@@ -134,6 +139,7 @@ impl App {
 
     /// Begins or ends the turn, or asks for one; true if the lifecycle queue may have something new to do.
     pub(super) fn pump_turn(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+        self.withdraw_webhooks(now, out);
         let failed = self.lifecycle.head().filter(|head| head.running.is_none() && head.not_before > now);
         let failure = failed.and_then(|head| head.failure.clone());
         let Some((turn, progress)) = self.turns.current.clone() else {
@@ -161,6 +167,23 @@ impl App {
         answer.map(|answer| self.end_turn(turn.ticket, answer, now, out)).is_some()
     }
 
+    /// A disabled module loses its webhooks without a turn and without its package: they may be what blocks the tasks that
+    /// come before its deletion.
+    fn withdraw_webhooks(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.turns.withdraw_at.is_some_and(|at| at <= now) {
+            self.turns.withdraw_at = None;
+        }
+        let running = self.lifecycle.head().filter(|head| head.running.is_some()).map(|head| &head.task);
+        let busy = self.turns.withdrawing.is_some()
+            || self.turns.withdraw_at.is_some()
+            || matches!(running, Some(Task::Enable(EnableAt::Webhooks) | Task::Disable(_)));
+        if !busy && !self.unmet().is_empty() && self.turns.webhooks != Some(false) && self.is_present() {
+            let ticket = self.ticket();
+            (self.turns.withdrawing, self.turns.webhooks) = (Some(ticket), None);
+            out.push(Effect::SetWebhooks { ticket, registered: false });
+        }
+    }
+
     fn begin_order(&mut self, turn: Turn, now: Time, out: &mut Vec<Effect>) {
         let mut progress = Progress::Working;
         match &turn.order {
@@ -184,11 +207,7 @@ impl App {
                 out.push(Effect::EnsureCrds { ticket });
             }
             Order::Run(platform) => self.begin_run(platform, now, out),
-            Order::Delete => {
-                // Without the package nobody has looked for a release.
-                self.release |= self.loaded.is_none();
-                self.suspend(now, out);
-            }
+            Order::Delete => self.suspend(now, out),
             Order::Hook(stage, hook) => {
                 let index = self.hooks_at(*stage).iter().position(|name| name == hook).unwrap_or(usize::MAX);
                 self.begin_global(Task::GlobalHook(*stage, index), turn.failures, now, out);
@@ -235,7 +254,15 @@ impl App {
         }
     }
 
-    pub(super) fn prelude_answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    /// Takes the answer to an effect that is in no queue.
+    pub(super) fn aside_answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+        if self.turns.withdrawing.take_if(|it| *it == ticket).is_some() {
+            match answer {
+                Answer::Registered(registered) => self.turns.webhooks = Some(registered),
+                _ => self.turns.withdraw_at = Some(now.after(self.intervals.lifecycle.first)),
+            }
+            return;
+        }
         let Some((turn, _)) = self.turns.current.clone().filter(|(_, it)| *it == Progress::Prelude(ticket)) else {
             return;
         };

@@ -192,3 +192,20 @@ fn a_token_opens_one_webhook_and_only_the_leader_moves_the_address() {
     assert_eq!(moved.refreshed(kind, &live, false), rotated.conversion("m", CRD));
     assert_eq!(moved.refreshed(kind, &live, true), moved.conversion("m", CRD));
 }
+
+#[test]
+fn a_mutation_neither_mounts_a_release_record_nor_makes_an_object_the_hosts() {
+    let mounting = |name: &str| json!({"spec": {"volumes": [{"secret": {"secretName": name}}]}});
+    let (record, of_host) =
+        (mounting("sh.helm.release.v1.a.v1"), json!({"metadata": {"labels": {"app.kubernetes.io/name": "barbless"}}}));
+    for (before, after, refused) in [
+        (&json!({}), &record, true),
+        (&mounting("sh.helm.release.v1.b.v1"), &record, true),
+        (&record, &record, false),
+        (&json!({}), &mounting("own"), false),
+        (&json!({}), &of_host, true),
+        (&of_host, &json!({}), true),
+    ] {
+        assert_eq!(crate::grant::tampered(before, after).is_some(), refused, "{before} {after}");
+    }
+}

@@ -117,6 +117,11 @@ impl Call<'_> {
         if !interception(self.context, self.package, kind, resource).await?.is_ok_and(|it| it.covers(&request)) {
             return Ok(Response::Skipped);
         }
+        if self.context.instance.data().valid_values().is_none() {
+            return Err(
+                Failure::new("SettingsInvalid", "the module has no valid settings").hint("see its ModuleConfig")
+            );
+        }
         let review = Arc::new(Review { kind, binding: binding.name.clone(), request });
         let reply = Box::pin(self.run(&hook.name, Arc::clone(&review))).await?;
         Ok(Response::of(reply, &review.request["object"]))
