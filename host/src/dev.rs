@@ -325,9 +325,8 @@ pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Rep
 }
 
 pub(crate) async fn prepare_cluster(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<(), Report> {
-    let failed = |error: barbless_cluster::Error| Report::new(error.reason(), error.chain());
-    cluster.establish_crds().await.map_err(failed)?;
-    cluster.ensure_namespace(id.namespace()).await.map_err(failed)?;
+    cluster.establish_crds().await?;
+    cluster.ensure_namespace(id.namespace()).await?;
     make_objects(cluster, id, &script.objects).await
 }
 
@@ -336,7 +335,7 @@ async fn make_objects(cluster: &Cluster, id: &ApplicationId, objects: &[Value]) 
         cluster
             .apply_object("barbless-dev", id.namespace(), object)
             .await
-            .map_err(|error| Report::new(error.reason(), error.chain()).at("dev.yaml"))?;
+            .map_err(|error| Report::from(error).at("dev.yaml"))?;
     }
     Ok(())
 }
@@ -420,8 +419,7 @@ async fn start(
     let observer = tokio::spawn(observe::observe(cluster.clone(), id.clone(), manifest.name.clone(), handle.clone()));
     cluster
         .create_application(&id, &manifest.name, &manifest.version.to_string(), &Value::Object(script.settings.clone()))
-        .await
-        .map_err(|error| Report::new(error.reason(), error.chain()))?;
+        .await?;
     Ok(Session {
         id,
         manifest,
@@ -470,7 +468,7 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<boo
         if !script.change.settings.is_empty() {
             let wanted = Value::Object(script.change.settings.clone());
             let seen = session.cluster.change_settings(&session.id, &wanted).await;
-            let seen = seen.map_err(|error| Report::new(error.reason(), error.chain()))?;
+            let seen = seen?;
             generation = generation.max(seen.desired.generation);
         }
         wait(session, ui, "changing", move |app| installed(app) && app.status().observed_generation >= generation)
@@ -478,11 +476,7 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<boo
     }
     run_schedules(session, ui).await?;
     ui.heading("deleting");
-    session
-        .cluster
-        .delete_application(&session.id)
-        .await
-        .map_err(|error| Report::new(error.reason(), error.chain()))?;
+    session.cluster.delete_application(&session.id).await?;
     wait(session, ui, "deleting", App::is_finished).await?;
     Ok(!script.change.settings.is_empty())
 }
@@ -577,7 +571,7 @@ async fn everything(cluster: &Cluster) -> Result<BTreeSet<String>, Report> {
 }
 
 async fn listed(cluster: &Cluster) -> Result<Vec<ObjectRef>, Report> {
-    let all = cluster.list_everything().await.map_err(|error| Report::new(error.reason(), error.chain()))?;
+    let all = cluster.list_everything().await?;
     // Events tell of the past, and endpoints follow services by themselves.
     Ok(all.into_iter().filter(|object| object.gvk.kind != "Event").collect())
 }
@@ -590,7 +584,7 @@ async fn leftovers(cluster: &Cluster, before: &BTreeSet<String>) -> Result<Vec<S
     loop {
         let mut left = Vec::new();
         for object in listed(cluster).await?.into_iter().filter(|object| !before.contains(&object.to_string())) {
-            let live = cluster.get(&object).await.map_err(|error| Report::new(error.reason(), error.chain()))?;
+            let live = cluster.get(&object).await?;
             if live.is_some_and(|live| {
                 !barbless_domain::release::is_kept(&live) && live["metadata"]["labels"][INSTANCE_LABEL] != of_global
             }) {

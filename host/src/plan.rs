@@ -164,8 +164,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
-    let failed = |error: barbless_cluster::Error| Report::new(error.reason(), error.chain());
-    let kubernetes_version = Platform::parse_server_version(&cluster.version().await.map_err(failed)?).ok();
+    let kubernetes_version = Platform::parse_server_version(&cluster.version().await?).ok();
     let (_platform, facts) = watch::channel(Platform { kubernetes_version, ..Platform::default() });
     let notices = Notices::default();
     let mut told = notices.subscribe();
@@ -201,7 +200,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
         return Err(failure.unwrap_or_else(|| Failure::new("InternalError", "the plan came to nothing")).into());
     }
     let foreseen = match &rehearsal.planned {
-        Some(planned) => cluster.foresee_release(&planned.plan, &wish.rules, wish.take_over).await.map_err(failed)?,
+        Some(planned) => cluster.foresee_release(&planned.plan, &wish.rules, wish.take_over).await?,
         None => Vec::new(),
     };
     let mut warnings = Vec::new();

@@ -16,7 +16,6 @@ mod migration;
 mod modules;
 mod operator;
 mod plan;
-mod platform;
 mod release;
 mod restart;
 mod runs;

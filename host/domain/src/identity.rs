@@ -110,6 +110,12 @@ impl ApplicationId {
         namespace == self.namespace || (self.module && dns_label("namespace", namespace).is_ok())
     }
 
+    /// What messages call it.
+    #[must_use]
+    pub fn noun(&self) -> &'static str {
+        if self.module { "module" } else { "application" }
+    }
+
     /// Whether it stands for the global hooks.
     #[must_use]
     pub fn is_global(&self) -> bool {

@@ -404,9 +404,9 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     }
     push("Scaled", scaled.clone());
     push("Ready", blocking.clone().or_else(|| scaled.clone()));
-    let maintained = facts
-        .maintained
-        .then(|| ("False", "NoResourceReconciliation".to_owned(), "the application is in maintenance".to_owned()));
+    let maintained = facts.maintained.then(|| {
+        ("False", "NoResourceReconciliation".to_owned(), format!("the {} is in maintenance", app.id().noun()))
+    });
     push("Managed", blocking.or(maintained).or(applying.clone()).or(scaled));
     let unapplied = blockers.first().map(|blocker| {
         let (status, reason, message) = no(blocker);
@@ -476,7 +476,11 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
             Some(version) => make(
                 "Ready",
                 format!("rolled back to the objects of version {version}"),
-                Some("change spec.settings or spec.packageVersion to go on from here"),
+                Some(if app.id().is_module() {
+                    "change spec.settings of its ModuleConfig to go on from here"
+                } else {
+                    "change spec.settings or spec.packageVersion to go on from here"
+                }),
             ),
             None => make("Ready", String::new(), None),
         },

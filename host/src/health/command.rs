@@ -106,10 +106,9 @@ async fn of_application(
         name.split_once(['/', '.']).unwrap_or((args.namespace.as_deref().unwrap_or(client.default_namespace()), name));
     let id = ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error).exit(Exit::Usage))?;
     let cluster = Cluster::new(client);
-    let failed = |error: barbless_cluster::Error| Report::new(error.reason(), error.chain());
     let absent =
         |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint).exit(Exit::NotFound);
-    let seen = cluster.application(&id).await.map_err(failed)?;
+    let seen = cluster.application(&id).await?;
     let seen = seen.ok_or_else(|| {
         absent(
             "ApplicationNotFound",
@@ -124,8 +123,8 @@ async fn of_application(
         return health.ok_or_else(not_installed);
     }
     let mut all = Vec::new();
-    for one in cluster.latest_release(&id).await.map_err(failed)?.ok_or_else(not_installed)?.objects {
-        all.push(match cluster.get(&one.target).await.map_err(failed)? {
+    for one in cluster.latest_release(&id).await?.ok_or_else(not_installed)?.objects {
+        all.push(match cluster.get(&one.target).await? {
             Some(live) => assessor.assess(&Arc::new(live), components).await,
             None => assessor.absent(&one.object, components).await,
         });

@@ -396,6 +396,18 @@ fn b72_disabling_a_module_stops_its_run() {
 }
 
 #[test]
+fn b73_the_status_of_a_module_does_not_speak_of_applications() {
+    let mut rig = with_hooks("a", Vec::new());
+    rig.member("a").fails = Some("uninstall");
+    for (enabled, says) in [(true, "the module is in maintenance"), (false, "annotate the Module")] {
+        rig.wish("a", |it| (it.enabled, it.desired.maintenance) = (Some(enabled), true));
+        rig.settle();
+        let status = json!(rig.app("a").status()).to_string();
+        assert!(status.contains(says) && !status.contains("pplication"), "{status}");
+    }
+}
+
+#[test]
 fn b75_modules_that_fail_in_one_queue_keep_their_back_off() {
     let mut rig = in_one_queue(&["a", "b"]);
     (rig.member("a").fails, rig.member("b").fails) = (Some("apply"), Some("apply"));

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::object::{HOST_LABEL, RECORD_PREFIX, is_host_mark, records_named_in};
+use super::object::{HOST_LABEL, RECORD_PREFIX, is_host_mark, passes_for_record, records_named_in};
 use super::reach::{Place, Wanted};
 use super::{Denial, Grant, Scope, Verb, deny, has_host_label, kinds, matches_glob};
-use crate::identity::{ApplicationId, Gvk};
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::webhook::WebhookKind;
 
 /// The name of the object in CEL. The deletion of a collection has none in its request.
@@ -151,7 +151,9 @@ pub(crate) fn tampered(before: &Value, after: &Value) -> Option<String> {
     if !records_named_in(&after["spec"]).is_subset(&records_named_in(&before["spec"])) {
         return Some("a reference to a release record".to_owned());
     }
-    let passes_for = |object| (has_host_label(object), super::is_record("", object));
+    let gvk = Gvk::parse("v1", before["kind"].as_str().unwrap_or_default());
+    let unnamed = gvk.map(|gvk| ObjectRef { gvk, namespace: String::new(), name: String::new() });
+    let passes_for = |object| (has_host_label(object), unnamed.as_ref().is_ok_and(|it| passes_for_record(it, object)));
     if passes_for(before) != passes_for(after) {
         return Some("the host's labels".to_owned());
     }

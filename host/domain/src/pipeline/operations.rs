@@ -102,7 +102,7 @@ impl App {
     fn no_rollback(&self) -> Option<Failure> {
         let again = "when that has changed, remove the annotation and set it again";
         if self.maintenance() {
-            let why = "the application is in maintenance: its objects are left as they are";
+            let why = format!("the {} is in maintenance: its objects are left as they are", self.id.noun());
             return Some(Failure::new("InMaintenance", why).hint(again));
         }
         if self.is_suspending() || !self.unmet().is_empty() {

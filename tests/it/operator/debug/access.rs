@@ -226,7 +226,7 @@ async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_aske
 
 #[tokio::test(flavor = "multi_thread")]
 async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked() {
-    let folder = crate::platform::folder(&[
+    let folder = crate::modules::commands::folder(&[
         ("modules/values.yaml", "vaultEnabled: true"),
         ("modules/vault/values.yaml", "password: correct-horse"),
         ("modules/vault/templates/a.yaml", "{{ fail (print \"leaks \" .Values.password) }}"),

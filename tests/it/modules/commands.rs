@@ -110,8 +110,22 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
     );
 }
 
+#[test]
+fn b70_no_executable_file_of_a_module_is_run() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let (scripts, text) = (["modules/a/hooks/hook.sh", "modules/a/enabled"], "#!/bin/sh\ntouch \"$0.ran\"");
+    let folder = folder(&[("modules/values.yaml", "aEnabled: true"), (scripts[0], text), (scripts[1], text)]);
+    for script in scripts {
+        std::fs::set_permissions(folder.path().join(script), std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    says(&format!("dev {} --once", folder.path().display()), 1, "modules/a/enabled").unwrap();
+    std::fs::remove_file(folder.path().join(scripts[1])).unwrap();
+    barbless(&["dev", folder.path().to_str().unwrap(), "--once"]);
+    assert!(scripts.iter().all(|script| !folder.path().join(format!("{script}.ran")).exists()));
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_running_platform_is_debugged_with_nothing_but_its_kubeconfig() {
+async fn ao23_both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubeconfig() {
     let scratch = folder(&[]);
     let kubeconfig = scratch.path().join("kubeconfig");
     let mut dev = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
