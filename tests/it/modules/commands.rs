@@ -111,17 +111,11 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
 }
 
 #[test]
-fn b70_no_executable_file_of_a_module_is_run() {
-    use std::os::unix::fs::PermissionsExt as _;
-    let (scripts, text) = (["modules/a/hooks/hook.sh", "modules/a/enabled"], "#!/bin/sh\ntouch \"$0.ran\"");
-    let folder = folder(&[("modules/values.yaml", "aEnabled: true"), (scripts[0], text), (scripts[1], text)]);
-    for script in scripts {
-        std::fs::set_permissions(folder.path().join(script), std::fs::Permissions::from_mode(0o755)).unwrap();
+fn b70_a_script_in_a_module_is_refused_and_neither_run_nor_overlooked() {
+    for script in ["modules/a/hooks/hook.sh", "modules/a/enabled"] {
+        let folder = folder(&[(script, "#!/bin/sh")]);
+        says(&format!("dev {} --once", folder.path().display()), 1, &format!("{script}: is never run")).unwrap();
     }
-    says(&format!("dev {} --once", folder.path().display()), 1, "modules/a/enabled").unwrap();
-    std::fs::remove_file(folder.path().join(scripts[1])).unwrap();
-    barbless(&["dev", folder.path().to_str().unwrap(), "--once"]);
-    assert!(scripts.iter().all(|script| !folder.path().join(format!("{script}.ran")).exists()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
