@@ -544,8 +544,17 @@ impl Cluster {
         now: Timestamp,
     ) -> Result<bool, Error> {
         let target = ObjectRef { gvk: gvk(), namespace: namespace.to_owned(), name: name.to_owned() };
+        self.refuse(&target, status, now).await
+    }
+
+    pub(crate) async fn refuse(
+        &self,
+        target: &ObjectRef,
+        status: &barbless_domain::status::Status,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
         let refusal = ApplicationStatus::from(status);
-        self.change_status(&target, |before, _| {
+        self.change_status(target, |before, _| {
             let ApplicationStatus { observed_generation, mut conditions, summary, .. } = refusal.clone();
             keep_transitions(&mut conditions, before, now);
             let status = ApplicationStatus { observed_generation, conditions, summary, ..before.clone() };

@@ -79,6 +79,15 @@ impl Cluster {
         Ok(SeenModule::of(&self.apply_object(MANAGER, "", &object).await?))
     }
 
+    /// Shows that nobody looks after a Module, and why.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn refuse_module(&self, module: &SeenModule, why: &Failure) -> Result<(), Error> {
+        let status = barbless_domain::status::refused(module.desired.generation, why);
+        self.refuse(&reference(MODULE, &module.name), &status, jiff::Timestamp::now()).await.map(drop)
+    }
+
     /// Deletes a Module, if it is there.
     ///
     /// # Errors

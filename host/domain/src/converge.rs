@@ -176,6 +176,8 @@ struct Standing {
     due: bool,
     /// It has a ModuleRun in a queue.
     queued: bool,
+    /// The failing module that it was told it waits for.
+    held_up_by: Option<ModuleId>,
 }
 
 impl Standing {
@@ -198,6 +200,7 @@ impl Scheduler {
             ensured: !module.has_crds,
             due: false,
             queued: false,
+            held_up_by: None,
         });
         let mut queues = vec![Queue::new(policy.backoff, OnFailure::Block)];
         queues.resize(1 + policy.parallel_queues.max(1), Queue::new(policy.backoff, OnFailure::MoveToTail));
@@ -263,6 +266,7 @@ impl Scheduler {
         }
         self.pump();
         self.pause();
+        self.name_blockers();
         std::mem::take(&mut self.out)
     }
 
@@ -320,6 +324,16 @@ impl Scheduler {
             // That needs no decision, and the webhooks of the module may keep one from being made.
             if enabled == Some(false) && id != ModuleId::GLOBAL {
                 self.set_verdict(id, Verdict::Disabled(vec![SWITCHED_OFF.to_owned()]));
+            } else if self
+                .modules
+                .get(id.0)
+                .and_then(|it| it.verdict.against())
+                .is_some_and(|why| *why == [SWITCHED_OFF])
+            {
+                self.set_verdict(
+                    id,
+                    Verdict::Disabled(vec!["it was disabled, and the next converge decides anew".to_owned()]),
+                );
             }
         }
         if switched {

@@ -141,6 +141,8 @@ pub enum Event {
     Found,
     /// A module gets a turn, or loses it. The effect that is under way goes on.
     Turn(Option<Turn>),
+    /// The failing module that a module has to wait for, or that there is none any more.
+    HeldUp(Option<String>),
     /// Why the converges do not come to an end, or that they did; for the global hooks.
     Unsettled(Option<Failure>),
     /// Time has passed.

@@ -140,6 +140,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
                 app.requirements(unmet, now, &mut out);
             }
         }
+        Event::HeldUp(by) => app.facts.held_up_by = by,
         Event::Found => app.release = true,
         Event::Turn(turn) => app.take_turn(turn, now, &mut out),
         Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
@@ -353,6 +354,7 @@ impl App {
             self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
         self.turns.asked = false;
+        self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings != new.settings);
         let skips_changed = old.as_ref().is_some_and(|old| old.skip_hooks != new.skip_hooks);
         if skips_changed {
             self.skips_changed(now);

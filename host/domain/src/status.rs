@@ -28,6 +28,8 @@ mod tests;
 pub use activity::{Activity, Milestone};
 pub use facts::Facts;
 
+/// In the message of a module, before the name of the failing one that it waits for.
+pub const HELD_UP_BY: &str = "held up by the failure of ";
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
 
@@ -489,6 +491,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
+    if let Some(other) = &app.facts().held_up_by {
+        return format!("{HELD_UP_BY}module/{other}");
+    }
     if app.is_held() && app.lifecycle().head().is_none_or(|head| head.running.is_none() && head.failure.is_none()) {
         let what = if app.id().is_module() { "for its turn" } else { "while modules are installed or configured" };
         return format!("waiting {what}");
@@ -507,6 +512,10 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Enable(EnableAt::Schedules) => "starting the schedules".to_owned(),
         Task::Enable(EnableAt::Webhooks) => "registering the webhooks".to_owned(),
         Task::GlobalHook(stage, _) => hook(*stage),
+        // A run that failed begins anew, wherever it was.
+        Task::Run { .. } if head.running.is_none() && head.failure.is_some() => {
+            "waiting for the next attempt".to_owned()
+        }
         Task::Run { at: RunAt::Before(_), .. } => hook(Stage::BeforeHelm),
         Task::Run { at: RunAt::Render, .. } => "rendering the templates".to_owned(),
         Task::Run { at: RunAt::Apply, .. } => "applying the objects".to_owned(),

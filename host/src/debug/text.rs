@@ -205,7 +205,10 @@ pub(super) fn tree(document: &Value, style: Style) -> String {
 }
 
 pub(super) fn queues(document: &Value, style: Style) -> String {
-    let heads: Vec<Value> = list(&document["items"]).iter().map(|queue| below(queue, &queue["tasks"][0])).collect();
+    let shown =
+        |queue: &&Value| style.wide || queue["length"] != 0 || !text_of(&queue["name"]).starts_with("parallel_queue_");
+    let heads: Vec<Value> =
+        list(&document["items"]).iter().filter(shown).map(|queue| below(queue, &queue["tasks"][0])).collect();
     let columns =
         [&[("SYSTEM", "/parent/system"), ("QUEUE", "/parent/name"), ("LENGTH", "/parent/length")], &TASK[..]].concat();
     table(&heads, &columns, &[], style)

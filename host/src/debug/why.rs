@@ -2,6 +2,7 @@
 //!
 //! [`diagnose`] is pure. [`explain`] adds what the object at the end of the chain has to say: its Events and its log.
 
+use barbless_domain::status::HELD_UP_BY;
 use barbless_health::Verdict;
 use serde::Serialize;
 use serde_json::Value;
@@ -101,13 +102,20 @@ fn diagnose<'a>(
         ..Diagnosis::default()
     };
     it.operator(status, operator, operator_namespace);
+    if let Some((_, other)) = field("message").rsplit_once(HELD_UP_BY) {
+        it.suggest(format!("barbless why {}", quoted(other)), "the failure that it waits for");
+    }
     it.hook(status);
     let path = worst_path(roots);
     it.objects(&path);
     it.conditions(status);
     match (it.state.as_str(), status["namespace"].is_null()) {
         _ if !it.next.is_empty() => {}
-        ("Ready", _) => {}
+        ("Ready", true) => it.suggest(
+            format!("barbless runs {} --failed", it.application),
+            "failures of webhooks, which no status shows",
+        ),
+        ("Ready", false) => {}
         (_, false) => it.suggest(format!("barbless queue dump {}", it.application), "what the operator is doing"),
         ("Disabled", true) => it.suggest("barbless scheduler module/".to_owned(), "which modules are enabled"),
         (_, true) => {
@@ -145,7 +153,9 @@ impl Diagnosis {
         let message = match operator {
             Operator::Down(why) => format!("is down, so the status may be out of date: {why}"),
             Operator::Unknown(why) if is_behind => format!("{behind}: {why}"),
-            Operator::Running(who) if is_behind => format!("{behind}; {who}. Does it watch this namespace?"),
+            Operator::Running(who) if is_behind => {
+                format!("{behind}; {who}. Does it watch this namespace? If it has modules, is module/global ready?")
+            }
             Operator::Unknown(why) => return self.notes.push(format!("whether the operator runs is not known: {why}")),
             Operator::Running(_) => return,
         };

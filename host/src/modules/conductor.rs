@@ -62,6 +62,14 @@ async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<Modu
         writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
     }
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
+    let removed =
+        Failure::new("ModuleRemoved", "the platform no longer has this module: its hooks and webhooks do not run")
+            .hint("it is purged when a converge has ended; see barbless queue list");
+    for module in cluster.modules().await? {
+        if module.namespace == modules.namespace && modules.graph.id(&module.name).is_none() {
+            cluster.refuse_module(&module, &removed).await?;
+        }
+    }
     let releases = cluster.module_releases(&modules.namespace).await?;
     let mut present = Found::new();
     for (module, SeenModule { name, desired, .. }) in &seen {

@@ -111,10 +111,19 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
 }
 
 #[test]
-fn b70_a_script_in_a_module_is_refused_and_neither_run_nor_overlooked() {
-    for script in ["modules/a/hooks/hook.sh", "modules/a/enabled"] {
-        let folder = folder(&[(script, "#!/bin/sh")]);
-        says(&format!("dev {} --once", folder.path().display()), 1, &format!("{script}: is never run")).unwrap();
+fn b70_no_script_of_a_module_is_run_and_an_enabled_script_is_refused() {
+    for (script, code, part) in
+        [("modules/a/hooks/hook.sh", 0, "Ready"), ("modules/a/enabled", 1, "enabled: is never run")]
+    {
+        let folder = folder(&[
+            ("modules/values.yaml", "aEnabled: true"),
+            ("modules/a/module.yaml", "name: a"),
+            (script, "#!/bin/sh\nrm $0"),
+        ]);
+        let script = folder.path().join(script);
+        std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+        says(&format!("dev {} --once", folder.path().display()), code, part).unwrap();
+        assert!(script.exists());
     }
 }
 

@@ -103,7 +103,11 @@ async fn ao05_the_next_process_purges_unknown_releases_and_leaves_the_rest_alone
 
     std::fs::remove_dir_all(site.stage.path("platform/modules/old")).unwrap();
     site.configure("unwanted", json!({"enabled": false})).await;
+    site.configure("db", json!({"settings": {"fails": true}})).await;
     let second = site.operator(&[]).await;
+    site.has("old", "Ready", "False/ModuleRemoved").await;
+    site.has("db", "Stalled", "True/HookInitializationFailed").await;
+    site.configure("db", json!({})).await;
     converged(&second).await;
     site.until(crd::gvk("Module"), "", "old", Value::is_null).await;
     site.shows("old", "word", Value::Null).await;
@@ -133,12 +137,18 @@ async fn ao10_a_disabled_module_goes_after_its_dependants_and_starts_anew() {
     let down = ["api beforeDeleteHelm", "api afterDeleteHelm", "db beforeDeleteHelm", "db afterDeleteHelm"];
     assert_eq!(runs(&operator, &["db", "api"]), [&up[..], &down, &up].concat());
 
-    // A delete hook that fails keeps the release, until somebody decides to do without it.
-    site.configure("api", json!({"settings": {"fails": true}})).await;
-    site.has("api", "Stalled", "True/HookFailed").await;
-    site.configure("api", json!({"enabled": false, "settings": {"fails": true}})).await;
-    site.has("api", "Stalled", "True/DisablingFailed").await;
-    site.shows("api", "word", json!("hello")).await;
+    // A delete hook that fails keeps the release, until its settings are mended or somebody does without it.
+    let get_stuck = async || {
+        site.configure("api", json!({"settings": {"fails": true}})).await;
+        site.has("api", "Stalled", "True/HookFailed").await;
+        site.configure("api", json!({"enabled": false, "settings": {"fails": true}})).await;
+        site.has("api", "Stalled", "True/DisablingFailed").await;
+        site.shows("api", "word", json!("hello")).await;
+    };
+    get_stuck().await;
+    site.configure("api", json!({})).await;
+    site.ready("api").await;
+    get_stuck().await;
     let api = ApplicationId::module(&site.namespace(), "api").unwrap();
     site.stage.cluster.annotate_application(&api, SKIP_DELETE_HOOKS, Some("true")).await.unwrap();
     site.disabled("api").await;
@@ -239,7 +249,10 @@ async fn b74_a_module_without_its_grant_says_so_in_conditions_events_and_metrics
     let operator = site.operator(&[]).await;
     assert!(site.has("cni", "Stalled", "True/LoadFromFilesystemFailed").await.contains("NotGranted"));
     site.stage.ready("shop").await;
-    site.until(crd::gvk("Module"), "", "api", |it| it["status"]["summary"]["message"] == "waiting for its turn").await;
+    site.until(crd::gvk("Module"), "", "api", |it| {
+        it["status"]["summary"]["message"] == "held up by the failure of module/cni"
+    })
+    .await;
     let metrics = operator.shared.services.metrics.host_text().unwrap();
     for line in [
         r#"barbless_queue_length{queue="main"} 2"#,

@@ -84,3 +84,32 @@ fn webhooks_that_block_main_have_their_hooks_loaded_and_go_when_their_module_is_
         assert!(!rig.member(name).registered && rig.member(name).released.is_some());
     }
 }
+
+#[test]
+fn a_module_that_waits_says_for_whom() {
+    let mut rig = Rig::new(vec![
+        module("a", None, &[]),
+        module("b", None, &["a"]),
+        module("c", None, &["b"]),
+        module("d", None, &["typo"]),
+    ]);
+    let says = |rig: &mut Rig, name| {
+        rig.pass(32);
+        rig.app(name).status().summary.message
+    };
+    rig.member("global").hooks = vec![hook("h", &[Stage::BeforeAll])];
+    (rig.member("global").fails, rig.member("a").fails) = (Some("load"), Some("apply"));
+    assert_eq!(says(&mut rig, "c"), "held up by the failure of module/global");
+    rig.member("global").fails = None;
+    assert_eq!(says(&mut rig, "c"), "held up by the failure of module/a");
+    assert!(says(&mut rig, "d").ends_with("the platform has no module 'typo'"));
+    rig.member("a").fails = None;
+    assert_eq!(says(&mut rig, "c"), "");
+    rig.member("global").fails = Some("beforeAll");
+    rig.wish("c", |it| it.enabled = Some(false));
+    rig.wish("c", |it| it.enabled = Some(true));
+    assert_eq!(
+        says(&mut rig, "c"),
+        "it was disabled, and the next converge decides anew; held up by the failure of module/global"
+    );
+}

@@ -90,7 +90,7 @@ impl Decision {
         loop {
             let id = self.subject();
             let module = graph.get(id)?;
-            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(module), |why| vec![why]);
+            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(graph, module), |why| vec![why]);
             if reasons.is_empty() {
                 return Some(id);
             }
@@ -108,13 +108,19 @@ impl Decision {
     }
 
     /// The requirements that are not met, whether the doubtful modules turn out to be enabled or not.
-    fn unmet(&self, module: &Module) -> Vec<String> {
+    fn unmet(&self, graph: &Graph, module: &Module) -> Vec<String> {
         let mut unmet = module.requirements.unmet(&self.platform);
         if !unmet.is_empty() {
             let either_way = module.requirements.unmet(&self.certain());
             unmet.retain(|it| either_way.iter().any(|other| other.subject == it.subject));
         }
-        unmet.iter().map(ToString::to_string).collect()
+        let needed = module.requirements.modules.mandatory.iter().map(|it| &it.name);
+        let unknown = needed.filter(|name| !self.platform.modules.contains_key(*name) && graph.id(name).is_none());
+        unmet
+            .iter()
+            .map(ToString::to_string)
+            .chain(unknown.map(|name| format!("the platform has no module '{name}'")))
+            .collect()
     }
 
     /// Takes what the enabled component has against it; nothing if it could not be asked.

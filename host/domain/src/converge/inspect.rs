@@ -1,8 +1,12 @@
-//! The state of the scheduler as documents, for `barbless queue` and `scheduler`.
+//! The state of the scheduler for people: in `barbless queue` and `scheduler`, and in the status of modules that wait.
+
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::{Phase, QueueId, Scheduler, Task};
+use super::work::worker;
+use super::{ModuleId, Phase, QueueId, Scheduler, Task};
+use crate::event::Event;
 use crate::module::Module;
 use crate::pipeline::inspect::{QueueView, TaskView};
 use crate::queue::{Entry, Queue, Time};
@@ -56,6 +60,31 @@ impl Scheduler {
         }
     }
 
+    /// Tells each module that waits for a failing one which that is, for its status.
+    pub(super) fn name_blockers(&mut self) {
+        let deciding = self.decision.subject();
+        let failing = |entry: &Entry<Task>| worker(&entry.task, deciding).filter(|_| entry.failures > 0);
+        let in_main =
+            self.main().head().and_then(failing).filter(|_| self.phase() != Some(Phase::WaitFunctionalModules));
+        let beside: Vec<ModuleId> = self.queues[1..].iter().flat_map(Queue::iter).filter_map(failing).collect();
+        for id in (0..self.modules.len()).map(ModuleId) {
+            let module = &self.modules[id.0];
+            let waits = module.due || self.platform.is_none() || (module.present && !module.is_enabled());
+            let by = if waits && in_main != Some(id) {
+                let earlier =
+                    beside.iter().copied().find(|it| self.modules[it.0].due && self.modules[it.0].tier < module.tier);
+                let through =
+                    |need: &ModuleId| beside.contains(need).then_some(*need).or(self.modules[need.0].held_up_by);
+                in_main.or(earlier.or_else(|| self.awaited_by(id).find_map(through)).filter(|_| module.due))
+            } else {
+                None
+            };
+            if std::mem::replace(&mut self.modules[id.0].held_up_by, by) != by {
+                self.tell(id, Event::HeldUp(by.map(|it| self.graph.name(it).to_owned())));
+            }
+        }
+    }
+
     /// All modules, in order.
     #[must_use]
     pub fn module_views(&self) -> Vec<ModuleView> {
@@ -73,7 +102,8 @@ impl Scheduler {
                 let earlier_tier = Some(it.tier) == current_tier && it.tier < standing.tier;
                 standing.due && it.due && (earlier_tier || self.graph.needs(id).contains(other))
             });
-            let waits_for = before.map(|((_, other), _)| other.name.clone()).collect();
+            let before = BTreeSet::from_iter(before.map(|((other, _), _)| other).chain(standing.held_up_by));
+            let waits_for = before.into_iter().map(|other| self.graph.name(other).to_owned()).collect();
             ModuleView { module: module.clone(), state, reasons, waits_for }
         });
         views.collect()

@@ -146,7 +146,13 @@ fn global(source: PackageSource) -> Result<Package, Vec<Problem>> {
 }
 
 fn package(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> {
-    refuse_programs(&source)?;
+    // Overlooking it would install a module where it is not meant to be.
+    if source.get("enabled").is_some() {
+        let problem = Problem::new("EnabledScript", "enabled", "", "is never run: only WebAssembly components are");
+        return Err(vec![
+            problem.hint("write it as #[check_enabled] (docs/writing-modules.md), and remove the script"),
+        ]);
+    }
     let package = Package::load(with_manifest(folder, source))?;
     match package.expect_type(PackageType::Module) {
         Ok(()) => Ok(package),
@@ -154,19 +160,6 @@ fn package(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>>
             Err(vec![Problem { hint: wrong.hint, ..Problem::new(&wrong.reason, MANIFEST, "/type", wrong.message) }])
         }
     }
-}
-
-/// addon-operator would run these. Left out in silence, they would let a module run that is not meant to, or without its hooks.
-fn refuse_programs(source: &PackageSource) -> Result<(), Vec<Problem>> {
-    let programs = source.iter().filter(|(path, bytes)| {
-        let is_hook = path.strip_prefix("hooks/").is_some_and(|name| !name.contains('/'));
-        *path == "enabled" || (is_hook && (bytes.starts_with(b"#!") || bytes.starts_with(b"\x7fELF")))
-    });
-    let problems = Vec::from_iter(programs.map(|(path, _)| {
-        Problem::new("NativeProgram", path, "", "is never run: hooks and enabled scripts are WebAssembly components")
-            .hint("rewrite it as docs/writing-modules.md says, or move it elsewhere")
-    }));
-    if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
 /// Keeps the problems of a package under the path of its folder.

@@ -312,6 +312,11 @@ impl App {
             self.become_task(next);
             return;
         }
+        // Delete hooks go on with the settings that they had.
+        if *task == Task::Configure && self.is_suspending() {
+            self.lifecycle.pop();
+            return;
+        }
         if matches!(task, Task::CheckDrift) {
             self.lifecycle.pop();
             self.plan_drift_check(now);

@@ -11,7 +11,7 @@ use super::task::{DisableAt, EnableAt, Task};
 use crate::effect::{Cause, Effect, Signal};
 use crate::event::{Answer, Desired};
 use crate::hook::Stage;
-use crate::queue::{Ticket, Time};
+use crate::queue::{Position, Ticket, Time};
 use crate::requirement::Platform;
 
 /// The right of a module to carry out one order.
@@ -54,6 +54,8 @@ pub(super) struct Turns {
     current: Option<(Turn, Progress)>,
     /// The scheduler knows that a turn is wanted.
     pub(super) asked: bool,
+    /// The settings have changed since delete hooks got theirs.
+    pub(super) new_settings: bool,
     /// A hook changed values during the turn.
     again: bool,
     /// That of the last [`Order::Run`].
@@ -219,6 +221,12 @@ impl App {
         }
         if progress == Progress::Working {
             self.lifecycle.hurry();
+            // Other settings may be what a failing delete hook needs.
+            let stuck =
+                self.lifecycle.due(now).is_some_and(|head| matches!(head.task, Task::Disable(_)) && head.failures > 0);
+            if stuck && self.turns.new_settings {
+                self.turns.new_settings = self.lifecycle.insert(Position::Head, vec![Task::Configure], now).is_err();
+            }
         }
         self.turns.current = Some((turn, progress));
     }

@@ -10,6 +10,10 @@ pub(super) fn of(app: &App) -> Status {
     let mut summary = Summary { state: state.to_owned(), message: app.unmet().join("; "), tip: String::new() };
     let activity = match app.lifecycle().head().and_then(|head| head.failure.as_ref()) {
         _ if !present => Activity::Current,
+        _ if facts.held_up_by.is_some() => {
+            summary.message += &format!("; {}", progress(app));
+            Activity::Reconciling(state.to_owned())
+        }
         Some(failure) => {
             summary.message += &format!("; {} failed: {}: {}", progress(app), failure.reason, failure.message);
             summary.tip = format!("to remove it without its hooks, annotate the Module with {SKIP_DELETE_HOOKS}=true");

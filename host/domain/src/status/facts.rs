@@ -43,6 +43,8 @@ pub struct Facts {
     pub(crate) manifests: Condition,
     /// What a converge asks of a module beside its runs.
     pub(super) converge: Condition,
+    /// The failing module that it waits for.
+    pub(crate) held_up_by: Option<String>,
     /// None until the objects were observed.
     pub(crate) health: Option<Arc<ApplicationHealth>>,
     pub(crate) installed: bool,
