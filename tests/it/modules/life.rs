@@ -107,7 +107,7 @@ async fn ao05_the_next_process_purges_unknown_releases_and_leaves_the_rest_alone
     let second = site.operator(&[]).await;
     site.has("old", "Ready", "False/ModuleRemoved").await;
     site.has("db", "Stalled", "True/HookInitializationFailed").await;
-    site.configure("db", json!({})).await;
+    site.configure("db", json!({"enabled": true})).await;
     converged(&second).await;
     site.until(crd::gvk("Module"), "", "old", Value::is_null).await;
     site.shows("old", "word", Value::Null).await;
@@ -146,7 +146,7 @@ async fn ao10_a_disabled_module_goes_after_its_dependants_and_starts_anew() {
         site.shows("api", "word", json!("hello")).await;
     };
     get_stuck().await;
-    site.configure("api", json!({})).await;
+    site.configure("api", json!({"enabled": true})).await;
     site.ready("api").await;
     get_stuck().await;
     let api = ApplicationId::module(&site.namespace(), "api").unwrap();
