@@ -29,7 +29,9 @@ pub(crate) fn is_made_of(live: &Value, sent: &Value, manager: &str) -> bool {
             text.iter().map(|(key, text)| (key.clone(), STANDARD.encode(text.as_str().unwrap_or_default()).into())),
         );
     }
-    is_written_by(live, manager) && has(live, &sent)
+    // An object with nothing but a name has no fields, and so no managers.
+    let is_bare = live.pointer("/metadata/managedFields/0").is_none();
+    (is_bare || is_written_by(live, manager)) && has(live, &sent)
 }
 
 /// Whether a manager has written an object (not by apply).

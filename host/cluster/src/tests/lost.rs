@@ -188,3 +188,12 @@ async fn what_was_changed_of_an_application_is_told_though_the_answer_is_lost() 
     assert!(cluster.delete_application(&app()).await.expect("an answer"), "there was one");
     assert!(!cluster.delete_application(&app()).await.expect("an answer"), "there is none");
 }
+
+#[tokio::test]
+async fn an_object_with_nothing_but_a_name_is_known_as_ours_too() {
+    let (devcluster, cluster) = start(false).await;
+    let create = || perform(&cluster, Action::Create { object: json!({"data": {}}) }, "empty");
+    devcluster.inject(lost_answer(0));
+    assert_eq!(create().await, OperationResult::Done);
+    assert!(matches!(create().await, OperationResult::Failed { .. }), "it is there, and nothing is in doubt");
+}
