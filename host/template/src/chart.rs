@@ -17,8 +17,8 @@ use serde_json::{Map, Value as Json};
 
 pub use archive::unpack;
 pub use ignore::IgnoreRules;
-pub(crate) use load::is_crd;
 pub use load::read_values;
+pub(crate) use load::{decode, is_crd};
 #[cfg(test)]
 pub(crate) use tests::tar_of;
 
@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// A chart and the charts below it.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Chart {
     metadata: Metadata,
     values: Map<String, Json>,
@@ -105,16 +105,40 @@ pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan
     if !input.skip_schema_validation {
         schema::check(&root, &values, &input.limits)?;
     }
-    let roots = Roots {
-        release: render::release(input),
-        capabilities: render::capabilities(input),
-        extra: input.roots.iter().map(|(name, value)| (name.clone(), Value::from_json(value))).collect(),
-    };
+    let roots = Roots::new(input);
     let values = render::values(&Json::Object(values), Value::typed);
     let mut plan = Plan { name: root.name().to_string(), templates: Vec::new(), crds: Vec::new() };
     collect(&root, root.name(), true, &values, &roots, &mut plan);
     definitions(&root, root.name(), &mut plan.crds);
     Ok(plan)
+}
+
+/// Adds the charts in `charts/` of a package that has no `Chart.yaml`. `dot` is the root object of its templates.
+pub(crate) fn add_package_subcharts(
+    input: &Input<'_>,
+    dot: &ValueMap,
+    plan: &mut Plan,
+    warnings: &mut Vec<String>,
+) -> Result<(), Error> {
+    let children = load::package_subcharts(&input.files.0, &input.limits)?;
+    if children.is_empty() {
+        return Ok(());
+    }
+    let metadata = Metadata { name: plan.name.clone(), declares_dependencies: true, ..Metadata::default() };
+    let mut root = Chart { metadata, children, ..Chart::default() };
+    let user = input.values.as_object().cloned().unwrap_or_default();
+    dependencies::process(&mut root, &user, warnings)?;
+    let values = coalesce::coalesce_values(&root, user, warnings)?;
+    if !input.skip_schema_validation {
+        schema::check(&root, &values, &input.limits)?;
+    }
+    let values = render::values(&Json::Object(values), Value::float64);
+    let mut roots = Roots::new(input);
+    roots.extra.retain(|(name, _)| name != "Chart");
+    dot.set("Subcharts", collect_children(&root, root.name(), &values, &roots, plan));
+    dot.set("Values", values);
+    definitions(&root, root.name(), &mut plan.crds);
+    Ok(())
 }
 
 fn check_kube_version(chart: &Chart, kube: &str) -> Result<(), Error> {
@@ -136,9 +160,32 @@ struct Roots {
     extra: Vec<(String, Value)>,
 }
 
+impl Roots {
+    fn new(input: &Input<'_>) -> Self {
+        Self {
+            release: render::release(input),
+            capabilities: render::capabilities(input),
+            extra: input.roots.iter().map(|(name, value)| (name.clone(), Value::from_json(value))).collect(),
+        }
+    }
+}
+
+/// Adds the templates of the subcharts, and returns `.Subcharts`.
+fn collect_children(chart: &Chart, path: &str, values: &Value, roots: &Roots, plan: &mut Plan) -> Value {
+    Value::dict(chart.children.iter().map(|child| {
+        // The same map, not a copy: what a parent sets in its values for a child, the child sees.
+        let inner = match values {
+            Value::Map(map) => map.get(child.name()),
+            _ => None,
+        };
+        let inner = inner.filter(|value| matches!(value, Value::Map(_))).unwrap_or_else(|| Value::dict([]));
+        (child.name(), collect(child, &format!("{path}/charts/{}", child.name()), false, &inner, roots, plan))
+    }))
+}
+
 /// Adds the templates of a chart and its children, and returns what a parent sees of it in `.Subcharts`.
 fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roots, plan: &mut Plan) -> Value {
-    let subcharts = Value::dict([]);
+    let subcharts = collect_children(chart, path, values, roots, plan);
     let dot = Value::map_of(
         MapKind::Any,
         [
@@ -146,7 +193,7 @@ fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roo
             ("Chart", chart_value(chart, is_root)),
             ("Files", Value::object(Object::Files(chart.files.clone()))),
             ("Release", roots.release.clone()),
-            ("Subcharts", subcharts.clone()),
+            ("Subcharts", subcharts),
             ("Values", values.clone()),
         ]
         .map(|(name, value)| (Rc::from(name), value))
@@ -158,18 +205,6 @@ fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roo
                 ("Chart", Some(Value::Map(chart))) => merge_fields(&chart, value),
                 _ => dot.set(name, value.clone()),
             }
-        }
-    }
-    for child in &chart.children {
-        // The same map, not a copy: what a parent sets in its values for a child, the child sees.
-        let inner = match values {
-            Value::Map(map) => map.get(child.name()),
-            _ => None,
-        };
-        let inner = inner.filter(|value| matches!(value, Value::Map(_))).unwrap_or_else(|| Value::dict([]));
-        let seen = collect(child, &format!("{path}/charts/{}", child.name()), false, &inner, roots, plan);
-        if let Value::Map(subcharts) = &subcharts {
-            subcharts.set(child.name(), seen);
         }
     }
     let base_path = format!("{path}/templates");
@@ -208,16 +243,16 @@ fn merge_fields(chart: &ValueMap, fields: &Value) {
 fn chart_value(chart: &Chart, is_root: bool) -> Value {
     let Metadata { api_version, name, version, app_version, kind, kube_version, raw, dependencies, .. } =
         &chart.metadata;
-    let text = |key: &str| Value::str(raw.get(key).map(load::text_of).unwrap_or_default());
+    let text = |key: &str| Value::str(raw.get(key).map(load::sanitized).unwrap_or_default());
     let texts = |key: &str| {
         let items = raw.get(key).and_then(Json::as_array).cloned().unwrap_or_default();
-        Value::strings(items.iter().map(load::text_of))
+        Value::strings(items.iter().map(load::sanitized))
     };
     let annotations = raw.get("annotations").and_then(Json::as_object).cloned().unwrap_or_default();
     let annotations = annotations.iter().map(|(k, v)| (Rc::from(k.as_str()), Value::str(load::text_of(v))));
     let maintainers = raw.get("maintainers").and_then(Json::as_array).cloned().unwrap_or_default();
     let maintainers = maintainers.iter().map(|person| {
-        let field = |key: &str| Value::str(person.get(key).map(load::text_of).unwrap_or_default());
+        let field = |key: &str| Value::str(person.get(key).map(load::sanitized).unwrap_or_default());
         Value::dict([("Name", field("name")), ("Email", field("email")), ("URL", field("url"))])
     });
     let dependencies = dependencies.iter().map(|dependency| {

@@ -18,7 +18,8 @@ use crate::{
     funcs::{self, Call, Function},
     gofmt,
     limits::Limit,
-    parse::ast::{Branch, Command, Expr, Node, Pipe, Tree},
+    object::Object,
+    parse::ast::{Branch, Command, Expr, Node, Number, Pipe, Tree},
     value::Value,
 };
 
@@ -411,6 +412,9 @@ impl<'t> State<'_, 't, '_> {
         Ok(Operand::of(match expr {
             Expr::Bool { value, .. } => Value::Bool(*value),
             Expr::Str { text, .. } => Value::Str(text.clone()),
+            Expr::Number(Number { float, imaginary: Some(imaginary), .. }) => {
+                Value::object(Object::Complex(*float, *imaginary))
+            }
             Expr::Number(number) if number.is_float => Value::Float(number.float),
             Expr::Number(number) => match number.int {
                 Some(int) => Value::Int(int),

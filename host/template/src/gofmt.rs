@@ -1,5 +1,6 @@
 //! Go's ways of writing things down: number syntax, quoted strings, `fmt.Print` and `fmt.Printf`.
 
+mod hex_float;
 mod printf;
 
 use std::fmt::Write as _;
@@ -55,7 +56,7 @@ fn quoted(text: &str, delim: char, shown: fn(char) -> bool) -> String {
 }
 
 /// An approximation of `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
-fn is_printable(c: char) -> bool {
+pub(crate) fn is_printable(c: char) -> bool {
     c == ' '
         || !(c.is_control()
             || c.is_whitespace()
@@ -76,10 +77,11 @@ pub(crate) fn unquote(text: &str) -> Option<String> {
 /// The code point of a character constant such as `'a'` or `'\n'`.
 pub(crate) fn unquote_char(text: &str) -> Option<u32> {
     let inner = text.strip_prefix('\'')?.strip_suffix('\'')?;
-    if let Some(hex) = inner.strip_prefix("\\x") {
-        return (hex.len() == 2).then(|| u32::from_str_radix(hex, 16).ok()).flatten();
+    let bytes = unescape(inner, '\'')?;
+    if let [byte] = bytes[..] {
+        return Some(byte.into());
     }
-    let text = String::from_utf8(unescape(inner, '\'')?).ok()?;
+    let text = String::from_utf8(bytes).ok()?;
     let mut chars = text.chars();
     let c = chars.next()?;
     chars.next().is_none().then_some(c as u32)
@@ -176,12 +178,13 @@ pub(crate) fn parse_int(text: &str) -> Option<i64> {
     i64::try_from(if negative { -magnitude } else { magnitude }).ok()
 }
 
-/// Whether the text is an integer, whatever its size.
-pub(crate) fn is_integer_syntax(text: &str) -> bool {
-    integer_parts(text).is_some()
+/// `strconv.ParseUint(text, 0, 64)`.
+pub(crate) fn parse_uint(text: &str) -> Option<u64> {
+    let (_, radix, digits) = integer_parts(text).filter(|_| !text.starts_with(['+', '-']))?;
+    u64::from_str_radix(&digits, radix).ok()
 }
 
-/// `strconv.ParseFloat(text, 64)` for decimal syntax; out of range is `None`, as an error is in Go.
+/// `strconv.ParseFloat(text, 64)`; out of range is `None`, as an error is in Go.
 pub(crate) fn parse_float(text: &str) -> Option<f64> {
     let body = text.strip_prefix(['+', '-']).unwrap_or(text);
     match body.to_ascii_lowercase().as_str() {
@@ -191,11 +194,21 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
         "nan" => return Some(f64::NAN),
         _ => {}
     }
-    if !body.starts_with(|c: char| c.is_ascii_digit() || c == '.') || body.contains("__") || body.ends_with('_') {
+    let hex = body.strip_prefix("0x").or_else(|| body.strip_prefix("0X"));
+    let is_digit = |c: char| c.is_digit(if hex.is_some() { 16 } else { 10 });
+    let separates_digits = |at: usize| {
+        (body[..at].ends_with(is_digit) || (hex.is_some() && at == 2)) && body[at + 1..].starts_with(is_digit)
+    };
+    if !body.starts_with(|c: char| c.is_ascii_digit() || c == '.')
+        || !body.match_indices('_').all(|(at, _)| separates_digits(at))
+    {
         return None;
     }
-    let cleaned = text.replace('_', "");
-    let float: f64 = cleaned.parse().ok()?;
+    let magnitude = match hex {
+        Some(digits) => hex_float::parse(&digits.replace('_', ""))?,
+        None => body.replace('_', "").parse().ok()?,
+    };
+    let float = if text.starts_with('-') { -magnitude } else { magnitude };
     float.is_finite().then_some(float)
 }
 

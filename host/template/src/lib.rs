@@ -16,6 +16,7 @@ mod json;
 mod limits;
 mod manifest;
 mod object;
+mod options;
 mod parse;
 mod render;
 mod set;
@@ -31,9 +32,10 @@ pub use limits::{Limit, Limits};
 pub use manifest::{
     Manifest, install_order, install_rank, sort_for_install, sort_for_uninstall, uninstall_order, uninstall_rank,
 };
+pub use options::{CertificateKeys, Options};
 pub use render::{
-    Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, is_release_name, kube_version,
-    render, render_files, unknown_kind,
+    Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, check_values, is_release_name,
+    kube_version, render, render_files, render_with, unknown_kind,
 };
 pub use set::{Assigned, assign, merge};
 pub use template_output::Shown;

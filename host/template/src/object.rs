@@ -32,6 +32,8 @@ pub(crate) enum Object {
     /// Nanoseconds.
     Duration(i64),
     Version(Version),
+    /// The real and imaginary part of a literal.
+    Complex(f64, f64),
     Certificate {
         cert: String,
         key: String,
@@ -56,6 +58,7 @@ impl Object {
             Self::HelmVersion { .. } => "version.BuildInfo",
             Self::Time(_) => "time.Time",
             Self::Duration(_) => "time.Duration",
+            Self::Complex(..) => "complex128",
             Self::Version(_) => "*semver.Version",
             Self::Certificate { .. } => "sprig.certificate",
         }
@@ -67,6 +70,7 @@ impl Object {
             Self::ApiVersions(_) => "slice",
             Self::Capabilities { .. } | Self::Version(_) => "ptr",
             Self::Duration(_) => "int64",
+            Self::Complex(..) => "complex128",
             _ => "struct",
         }
     }
@@ -76,6 +80,7 @@ impl Object {
             Self::Files(files) => !files.is_empty(),
             Self::ApiVersions(set) => !set.is_empty(),
             Self::Duration(nanos) => *nanos != 0,
+            Self::Complex(real, imaginary) => *real != 0.0 || *imaginary != 0.0,
             // Structs and pointers to them are always true.
             _ => true,
         }
@@ -90,6 +95,7 @@ impl Object {
             (Self::Time(a), Self::Time(b)) => a == b,
             (Self::Duration(a), Self::Duration(b)) => a == b,
             (Self::Version(a), Self::Version(b)) => a.original == b.original,
+            (Self::Complex(a, b), Self::Complex(c, d)) => (a, b) == (c, d),
             (Self::Files(a), Self::Files(b)) => a == b,
             (Self::ApiVersions(a), Self::ApiVersions(b)) => a == b,
             _ => false,
@@ -113,6 +119,10 @@ impl Object {
             Self::ApiVersions(set) => format!("[{}]", set.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
             Self::HelmVersion { version } => format!("{{{version}   }}"),
             Self::Time(time) => time.to_string(),
+            Self::Complex(real, imaginary) => {
+                let sign = if imaginary.is_sign_negative() { "" } else { "+" };
+                format!("({}{sign}{}i)", crate::gofmt::float(*real), crate::gofmt::float(*imaginary))
+            }
             Self::Duration(nanos) => crate::funcs::date::duration_text(*nanos),
             Self::Version(version) => version.to_string(),
             Self::Certificate { cert, key } => format!("{{{cert} {key}}}"),
@@ -137,6 +147,7 @@ impl Object {
             Self::HelmVersion { version } => Value::dict([("version", Value::str(version.as_str()))]),
             Self::Time(time) => Value::str(time.rfc3339()),
             Self::Duration(nanos) => Value::Int64(*nanos),
+            Self::Complex(..) => Value::str(self.display()),
             Self::Version(version) => Value::str(version.original.as_str()),
             Self::Certificate { cert, key } => {
                 Value::dict([("Cert", Value::str(cert.as_str())), ("Key", Value::str(key.as_str()))])
@@ -188,6 +199,7 @@ impl Object {
                 "GitCommit" | "GitTreeState" | "GoVersion" | "KubeClientVersion" => text(""),
                 _ => None,
             },
+            Self::Complex(..) => None,
             Self::Time(_) => match name {
                 "Format" => method("s"),
                 "AddDate" => method("iii"),

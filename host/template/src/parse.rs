@@ -5,12 +5,13 @@
 
 pub(crate) mod ast;
 mod lexer;
+mod number;
 #[cfg(test)]
 mod tests;
 
 use std::{collections::HashMap, rc::Rc};
 
-use ast::{Branch, Command, Expr, Node, Number, Pipe, Tree};
+use ast::{Branch, Command, Expr, Node, Pipe, Tree};
 use lexer::{Kind, Token};
 
 /// Why a text is not a template. `message` is Go's, without the `template: file:line: ` prefix.
@@ -502,7 +503,7 @@ impl Parser<'_> {
             }
             Kind::Field => Expr::Field { pos, ident: vec![token.text[1..].into()] },
             Kind::Bool => Expr::Bool { pos, value: token.text == "true" },
-            Kind::CharConstant | Kind::Number => match number(&token) {
+            Kind::CharConstant | Kind::Number => match number::parse(token.pos, &token.text) {
                 Ok(number) => Expr::Number(number),
                 Err(message) => return Err(self.error(message)),
             },
@@ -517,24 +518,4 @@ impl Parser<'_> {
             }
         }))
     }
-}
-
-fn number(token: &Token) -> Result<Number, String> {
-    let (pos, text) = (token.pos, token.text.clone());
-    if token.kind == Kind::CharConstant {
-        let c = crate::gofmt::unquote_char(&text).ok_or_else(|| format!("malformed character constant: {text}"))?;
-        return Ok(Number { pos, text, int: Some(c.into()), float: c.into(), is_float: false });
-    }
-    if let Some(int) = crate::gofmt::parse_int(&text) {
-        return Ok(Number { pos, text, int: Some(int), float: int as f64, is_float: false });
-    }
-    let looks_float = text.contains(['.', 'e', 'E', 'p', 'P']);
-    if !looks_float && crate::gofmt::is_integer_syntax(&text) {
-        return Err(format!("integer overflow: {}", crate::gofmt::quote(&text)));
-    }
-    let Some(float) = crate::gofmt::parse_float(&text) else {
-        return Err(format!("illegal number syntax: {}", crate::gofmt::quote(&text)));
-    };
-    let int = (float.trunc() == float && float.abs() < 9.2e18).then_some(float as i64);
-    Ok(Number { pos, text, int, float, is_float: true })
 }

@@ -15,6 +15,7 @@ use crate::{
     limits::{Limit, Limits},
     manifest::{self, Manifest},
     object::Object,
+    options::Options,
     parse,
     value::{MapKind, Value},
 };
@@ -286,9 +287,17 @@ impl Rendered {
 /// The first failure, with its place: a template that cannot be parsed or evaluated, a rendered text that is not YAML, a
 /// broken chart, an exceeded limit.
 pub fn render(input: &Input<'_>) -> Result<Rendered, Error> {
+    render_with(input, &Options::default())
+}
+
+/// [`render`] with options.
+///
+/// # Errors
+/// As [`render`].
+pub fn render_with(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
     // Evaluation recurses once per nested template or block. It gets a stack of its own, sized for the depth that the
     // limits allow, so that neither a small thread nor a debug build can overflow.
-    stacker::grow(stack_bytes(&input.limits), || render_here(input))
+    stacker::grow(stack_bytes(&input.limits), || render_here(input, options))
 }
 
 fn stack_bytes(limits: &Limits) -> usize {
@@ -306,22 +315,30 @@ const STACK_PER_LEVEL: usize = 16 << 10;
 pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
     stacker::grow(stack_bytes(&input.limits), || {
         let plan = plan(input, &mut Vec::new())?;
-        evaluate(&mut new_run(input), &plan.templates)
+        evaluate(&mut new_run(input, &Options::default()), &plan.templates)
     })
 }
 
+/// Loads a chart, merges its values and checks them against `values.schema.json`. No template is evaluated.
+///
+/// # Errors
+/// The chart is invalid, or the values violate a schema.
+pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
+    stacker::grow(stack_bytes(&input.limits), || plan(input, &mut Vec::new()).map(drop))
+}
+
 fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error> {
-    if input.files.0.contains_key("Chart.yaml") { chart::plan(input, warnings) } else { Ok(package(input)) }
+    if input.files.0.contains_key("Chart.yaml") { chart::plan(input, warnings) } else { package(input, warnings) }
 }
 
-fn new_run<'i>(input: &'i Input<'_>) -> Run<'i> {
-    Run::new(&input.limits, input.lookup, input.deadline, input.now_unix_ms, input.seed)
+fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
+    Run::new(&input.limits, input.lookup, input.deadline, input.now_unix_ms, input.seed, options)
 }
 
-fn render_here(input: &Input<'_>) -> Result<Rendered, Error> {
+fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
     let mut warnings = Vec::new();
     let plan = plan(input, &mut warnings)?;
-    let files = evaluate(&mut new_run(input), &plan.templates)?;
+    let files = evaluate(&mut new_run(input, options), &plan.templates)?;
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
     let objects = files.iter().filter(|file| !file.path.ends_with("NOTES.txt") && !is_partial(&file.path));
@@ -464,7 +481,7 @@ pub(crate) fn values(json: &Json, number: fn(&serde_json::Number) -> Value) -> V
 }
 
 /// A folder with `templates/` and nothing that Helm asks for.
-fn package(input: &Input<'_>) -> Plan {
+fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error> {
     let text_of = |value: Option<&Json>| value.and_then(Json::as_str).map(String::from);
     let chart_root = input.roots.get("Chart");
     let name = text_of(chart_root.and_then(|chart| chart.get("Name")))
@@ -520,6 +537,10 @@ fn package(input: &Input<'_>) -> Plan {
         dot: dot.clone(),
     });
     let crds = input.files.0.keys().filter(|path| chart::is_crd(path));
-    let crds = crds.map(|path| (format!("{name}/{path}"), input.files.text(path).unwrap_or_default())).collect();
-    Plan { templates: templates.collect(), crds, name }
+    let crds = crds.map(|path| (format!("{name}/{path}"), chart::decode(&input.files.0[path]).into_owned())).collect();
+    let mut plan = Plan { templates: templates.collect(), crds, name };
+    if let Value::Map(dot) = &dot {
+        chart::add_package_subcharts(input, dot, &mut plan, warnings)?;
+    }
+    Ok(plan)
 }

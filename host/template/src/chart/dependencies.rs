@@ -49,6 +49,8 @@ fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<Stri
             .children
             .iter()
             .find(|child| child.name() == dependency.name && fits(&dependency.version, &child.metadata.version));
+        // Helm checks the dependencies of the root chart only, and by name: another version is used as it is.
+        let is_missing = path.is_empty() && chart.children.iter().all(|child| child.name() != dependency.name);
         if !dependency.alias.is_empty() {
             dependency.name.clone_from(&dependency.alias);
         }
@@ -58,7 +60,8 @@ fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<Stri
                 child.metadata.name.clone_from(&dependency.name);
                 children.push(child);
             }
-            None => missing.push(dependency.name.clone()),
+            None if is_missing => missing.push(dependency.name.clone()),
+            None => {}
         }
         dependency.enabled = true;
     }

@@ -1,6 +1,6 @@
 //! Files to charts.
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::{borrow::Cow, collections::BTreeMap, rc::Rc};
 
 use serde_json::{Map, Value as Json};
 
@@ -9,15 +9,19 @@ use crate::{
     error::{Error, Kind},
     funcs::semver::Version,
     limits::{Limit, Limits},
-    manifest, set, yaml,
+    set, yaml,
 };
 
 /// Charts inside charts. Real ones go three levels deep.
 const NESTING_MAX: usize = 10;
 
 /// Files that are neither templates nor shown in `.Files`.
-const NOT_FILES: &[&str] =
-    &["Chart.yaml", "Chart.lock", "values.yaml", "values.schema.json", "requirements.yaml", "requirements.lock"];
+const NOT_FILES: &[&str] = &["Chart.yaml", "Chart.lock", "values.yaml", "values.schema.json"];
+/// Shown in `.Files` only with `apiVersion: v1`.
+const V1_FILES: &[&str] = &["requirements.yaml", "requirements.lock"];
+
+/// File contents by path below a chart.
+type ChartFiles<'f> = BTreeMap<&'f str, &'f [u8]>;
 
 pub(crate) fn is_crd(path: &str) -> bool {
     path.starts_with("crds/") && (path.ends_with(".yaml") || path.ends_with(".yml") || path.ends_with(".json"))
@@ -36,76 +40,121 @@ pub(super) fn text_of(value: &Json) -> String {
     }
 }
 
+/// A metadata string as Helm cleans it: whitespace becomes a space, unprintable characters are dropped.
+pub(super) fn sanitized(value: &Json) -> String {
+    text_of(value)
+        .chars()
+        .map(|c| if c.is_whitespace() { ' ' } else { c })
+        .filter(|c| crate::gofmt::is_printable(*c))
+        .collect()
+}
+
 pub(super) fn load(files: &BTreeMap<String, Vec<u8>>, limits: &Limits) -> Result<Chart, Error> {
     let rules = match files.get(".helmignore") {
-        Some(text) => IgnoreRules::parse(&String::from_utf8_lossy(text)).map_err(|e| Error::chart(".helmignore", e))?,
+        Some(text) => IgnoreRules::parse(&decode(text)).map_err(|e| Error::chart(".helmignore", e))?,
         None => IgnoreRules::default(),
     };
-    let kept = files.iter().filter(|(path, _)| !rules.ignores(path));
-    let kept: BTreeMap<String, Vec<u8>> = kept.map(|(path, content)| (path.clone(), content.clone())).collect();
+    let mut kept = borrowed(files);
+    kept.retain(|path, _| !rules.ignores(path));
     load_at(&kept, "", limits, 0)
 }
 
+/// The charts in `charts/` of a package without a `Chart.yaml`. Other folders in there are ignored.
+pub(super) fn package_subcharts(files: &BTreeMap<String, Vec<u8>>, limits: &Limits) -> Result<Vec<Chart>, Error> {
+    let mut kept = borrowed(files);
+    kept.retain(|path, _| {
+        let folder = path.strip_prefix("charts/").and_then(|rest| rest.split_once('/'));
+        folder.is_none_or(|(folder, _)| files.contains_key(&format!("charts/{folder}/Chart.yaml")))
+    });
+    subcharts(&kept, "", limits, 0)
+}
+
+fn borrowed(files: &BTreeMap<String, Vec<u8>>) -> ChartFiles<'_> {
+    files.iter().map(|(path, content)| (path.as_str(), without_bom(content))).collect()
+}
+
+/// Helm drops the UTF-8 byte order mark of every file in a chart.
+pub(crate) fn without_bom(content: &[u8]) -> &[u8] {
+    content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content)
+}
+
+/// The text of a YAML or JSON file: UTF-8, or UTF-16 with a byte order mark.
+pub(crate) fn decode(content: &[u8]) -> Cow<'_, str> {
+    let (unit, rest): (fn([u8; 2]) -> u16, _) = match without_bom(content) {
+        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
+        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
+        utf8 => return bstr::ByteSlice::to_str_lossy(utf8),
+    };
+    String::from_utf16_lossy(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()).into()
+}
+
 /// `prefix` is where the chart lies in the whole, for messages.
-fn load_at(files: &BTreeMap<String, Vec<u8>>, prefix: &str, limits: &Limits, depth: usize) -> Result<Chart, Error> {
+fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) -> Result<Chart, Error> {
     let at = |path: &str| format!("{prefix}{path}");
+    let text = |path: &str| files.get(path).map(|content| decode(content));
     if depth > NESTING_MAX {
         return Err(Error::chart(prefix, format!("charts are nested deeper than {NESTING_MAX}")));
     }
-    let Some(text) = text(files, "Chart.yaml") else {
+    let Some(chart_yaml) = text("Chart.yaml") else {
         return Err(Error::chart(&at("Chart.yaml"), "Chart.yaml file is missing"));
     };
-    let mut metadata = metadata(&read_map(&at("Chart.yaml"), &text, limits)?, &at("Chart.yaml"))?;
-    if let Some(text) = self::text(files, "requirements.yaml")
-        && !metadata.declares_dependencies
-    {
-        let required = read_map(&at("requirements.yaml"), &text, limits)?;
+    let mut metadata = metadata(&fold_keys(read_map(&at("Chart.yaml"), &chart_yaml, limits)?), &at("Chart.yaml"))?;
+    if let Some(text) = text("requirements.yaml") {
+        let required = fold_keys(read_map(&at("requirements.yaml"), &text, limits)?);
         declare(&mut metadata, required.get("dependencies"), &at("requirements.yaml"))?;
     }
-    let values = match self::text(files, "values.yaml") {
+    let values = match text("values.yaml") {
         Some(text) => read_values(&at("values.yaml"), &text, limits)?,
         None => Map::new(),
     };
     let mut chart = Chart {
         metadata,
         values,
-        schema: self::text(files, "values.schema.json"),
-        templates: Vec::new(),
-        files: BTreeMap::new(),
-        crds: Vec::new(),
-        children: Vec::new(),
+        schema: text("values.schema.json").map(Into::into),
+        children: subcharts(files, prefix, limits, depth)?,
+        ..Chart::default()
     };
-    let mut below: BTreeMap<String, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
-    for (path, content) in files {
+    for (&path, &content) in files {
+        let is_hidden = NOT_FILES.contains(&path)
+            || (V1_FILES.contains(&path) && chart.metadata.api_version != "v1")
+            || (path.starts_with("charts/") && !path.ends_with(".prov"));
         if path.starts_with("templates/") {
-            chart.templates.push((path.clone(), self::text(files, path).unwrap_or_default()));
-        } else if let Some(rest) = path.strip_prefix("charts/") {
-            match rest.split_once('/') {
-                Some((folder, inner)) if !folder.starts_with(['_', '.']) => {
-                    below.entry(folder.to_string()).or_default().insert(inner.to_string(), content.clone());
-                }
-                None if rest.ends_with(".tgz") && !rest.starts_with(['_', '.']) => {
-                    let unpacked = archive::unpack(content, limits).map_err(|e| Error::chart(&at(path), e))?;
-                    below.insert(rest.to_string(), unpacked);
-                }
-                _ => {}
-            }
-        } else if !NOT_FILES.contains(&path.as_str()) {
+            chart.templates.push((path.into(), decode(content).into()));
+        } else if !is_hidden {
             if is_crd(path) {
-                chart.crds.push((path.clone(), self::text(files, path).unwrap_or_default()));
+                chart.crds.push((path.into(), decode(content).into()));
             }
-            chart.files.insert(path.as_str().into(), Rc::from(content.as_slice()));
+            chart.files.insert(path.into(), Rc::from(content));
         }
-    }
-    for (folder, files) in below {
-        chart.children.push(load_at(&files, &format!("{prefix}charts/{folder}/"), limits, depth + 1)?);
     }
     Ok(chart)
 }
 
-fn text(files: &BTreeMap<String, Vec<u8>>, path: &str) -> Option<String> {
-    let text = String::from_utf8_lossy(files.get(path)?);
-    Some(text.strip_prefix('\u{feff}').unwrap_or(&text).to_string())
+fn subcharts(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) -> Result<Vec<Chart>, Error> {
+    let mut archives = Vec::new();
+    let mut below: BTreeMap<&str, ChartFiles<'_>> = BTreeMap::new();
+    for (&path, &content) in files {
+        let Some(rest) = path.strip_prefix("charts/").filter(|rest| !rest.starts_with(['_', '.'])) else { continue };
+        if let Some((folder, inner)) = rest.split_once('/') {
+            below.entry(folder).or_default().insert(inner, content);
+        } else if rest.ends_with(".tgz") {
+            let unpacked = archive::unpack(content, limits).map_err(|e| Error::chart(&format!("{prefix}{path}"), e))?;
+            archives.push((rest, unpacked));
+        }
+    }
+    below.extend(archives.iter().map(|(name, files)| (*name, borrowed(files))));
+    below.iter().map(|(name, files)| load_at(files, &format!("{prefix}charts/{name}/"), limits, depth + 1)).collect()
+}
+
+/// Lowercases the field names of `Chart.yaml`, which Go's JSON decoder matches in any case.
+fn fold_keys(fields: Map<String, Json>) -> Map<String, Json> {
+    let fold = |(key, mut value): (String, Json)| {
+        for item in value.as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
+            *item = fold_keys(std::mem::take(item));
+        }
+        (key.to_ascii_lowercase(), value)
+    };
+    fields.into_iter().map(fold).collect()
 }
 
 fn read_map(path: &str, text: &str, limits: &Limits) -> Result<Map<String, Json>, Error> {
@@ -136,24 +185,28 @@ fn read_map_at(path: &str, text: &str, first_line: usize, limits: &Limits) -> Re
 /// The file is not YAML, not a map, or larger than allowed.
 pub fn read_values(path: &str, text: &str, limits: &Limits) -> Result<Map<String, Json>, Error> {
     let mut values = Map::new();
-    for document in manifest::documents(text) {
-        // All but the last have lost the line break that ends them.
-        let whole = if text.ends_with(document.text) { "" } else { "\n" };
-        let own = format!("{}{whole}", document.text);
-        set::merge(&mut values, set::floats_of(read_map_at(path, &own, document.line, limits)?));
+    let (mut document, mut first_line) = (String::with_capacity(text.len()), 1);
+    // As the YAML reader of apimachinery does: line by line, and the last line gets a line break.
+    for (index, line) in text.lines().chain(["---"]).enumerate() {
+        let Some(rest) = line.strip_prefix("---") else {
+            document.extend([line, "\n"]);
+            continue;
+        };
+        set::merge(&mut values, set::floats_of(read_map_at(path, &document, first_line, limits)?));
+        (document, first_line) = (format!("{}\n", rest.trim_start()), index + 1);
     }
     Ok(values)
 }
 
 fn metadata(raw: &Map<String, Json>, path: &str) -> Result<Metadata, Error> {
-    let field = |key: &str| raw.get(key).map(text_of).unwrap_or_default();
+    let field = |key: &str| raw.get(key).map(sanitized).unwrap_or_default();
     let mut metadata = Metadata {
-        api_version: field("apiVersion"),
+        api_version: field("apiversion"),
         name: field("name"),
         version: field("version"),
-        app_version: field("appVersion"),
+        app_version: field("appversion"),
         kind: field("type"),
-        kube_version: field("kubeVersion"),
+        kube_version: field("kubeversion"),
         raw: raw.clone(),
         dependencies: Vec::new(),
         declares_dependencies: false,
@@ -162,7 +215,9 @@ fn metadata(raw: &Map<String, Json>, path: &str) -> Result<Metadata, Error> {
         true => Err(Error::chart(path, format!("validation: chart.metadata.{name} is required"))),
         false => Ok(()),
     };
-    required("apiVersion", &metadata.api_version)?;
+    if metadata.api_version.is_empty() {
+        metadata.api_version = "v1".into();
+    }
     required("name", &metadata.name)?;
     if metadata.name.contains('/') || metadata.name == "." || metadata.name == ".." {
         let name = crate::gofmt::quote(&metadata.name);
@@ -184,8 +239,9 @@ fn metadata(raw: &Map<String, Json>, path: &str) -> Result<Metadata, Error> {
 fn declare(metadata: &mut Metadata, list: Option<&Json>, path: &str) -> Result<(), Error> {
     let Some(Json::Array(items)) = list else { return Ok(()) };
     metadata.declares_dependencies = true;
+    metadata.dependencies.clear();
     for item in items {
-        let field = |key: &str| item.get(key).map(text_of).unwrap_or_default();
+        let field = |key: &str| item.get(key).map(sanitized).unwrap_or_default();
         let list = |key: &str| item.get(key).and_then(Json::as_array).cloned().unwrap_or_default();
         if field("name").is_empty() {
             return Err(Error::chart(path, "validation: a dependency has no name"));

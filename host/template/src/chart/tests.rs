@@ -59,7 +59,7 @@ fn a_missing_dependency_is_an_error_unless_it_is_off() {
 #[test]
 fn broken_charts_say_which_file_and_line() {
     let error = package(&[("Chart.yaml", "name: p\n")]).texts().unwrap_err();
-    assert_eq!(error.to_string(), "Chart.yaml: validation: chart.metadata.apiVersion is required");
+    assert_eq!(error.to_string(), "Chart.yaml: validation: chart.metadata.version is required");
     let error = package(&[CHART, ("values.yaml", "a: 1\nb: [\n"), ("templates/a.txt", "a")]).texts().unwrap_err();
     assert_eq!((error.template.as_str(), error.code()), ("values.yaml", "ChartInvalid"));
     assert!(error.line >= 2, "{error:?}");

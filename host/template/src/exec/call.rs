@@ -226,7 +226,7 @@ impl<'t> State<'_, 't, '_> {
             (Param::Bool, Expr::Bool { value, .. }) => Value::Bool(*value),
             (Param::Int, Expr::Number(n)) if n.int.is_some() => Value::Int(n.int.unwrap_or(0)),
             (Param::Int64, Expr::Number(n)) if n.int.is_some() => Value::Int64(n.int.unwrap_or(0)),
-            (Param::Float, Expr::Number(n)) => Value::Float(n.float),
+            (Param::Float, Expr::Number(n)) if n.imaginary.is_none_or(|part| part == 0.0) => Value::Float(n.float),
             (Param::Str, _) => return self.error(format!("expected string; found {expr}")),
             (Param::Bool, _) => return self.error(format!("expected bool; found {expr}")),
             (Param::Int | Param::Int64, _) => return self.error(format!("expected integer; found {expr}")),

@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 use crate::{
     exec::Fault,
     limits::{Limit, Limits},
+    options::Options,
     render::Lookup,
     value::{Map, Value},
 };
@@ -34,6 +35,7 @@ pub(crate) struct Run<'r> {
     looked_up: HashMap<[String; 4], LookedUp>,
     looked_up_bytes: usize,
     pub(crate) deadline: &'r dyn Fn() -> bool,
+    pub(crate) options: &'r Options,
     pub(crate) now_unix_ms: i64,
     pub(crate) rng: ChaCha12Rng,
     /// Nested `include`s by name; Helm allows a thousand.
@@ -55,6 +57,7 @@ impl<'r> Run<'r> {
         deadline: &'r dyn Fn() -> bool,
         now_unix_ms: i64,
         seed: [u8; 32],
+        options: &'r Options,
     ) -> Self {
         Self {
             limits,
@@ -62,6 +65,7 @@ impl<'r> Run<'r> {
             looked_up: HashMap::new(),
             looked_up_bytes: 0,
             deadline,
+            options,
             now_unix_ms,
             rng: ChaCha12Rng::from_seed(seed),
             included: HashMap::new(),

@@ -145,10 +145,9 @@ fn certificates_are_signed_by_whom_they_say_and_the_same_each_time() {
     let made = text();
     assert!(made.starts_with("false-----BEGIN CERTIFICATE-----\n"), "{made}");
     assert_eq!(made.matches("-----BEGIN CERTIFICATE-----").count(), 2);
-    assert!(made.trim_end().ends_with("-----END EC PRIVATE KEY-----"));
+    assert!(made.trim_end().ends_with("-----END RSA PRIVATE KEY-----"));
     assert_eq!(made, text());
     assert!(eval(r#"genSignedCert "x" nil nil 1 "no""#).contains("the signer is not a certificate"));
-    assert!(eval(r#"genPrivateKey "rsa""#).starts_with("ERR"));
 }
 
 #[test]

@@ -111,6 +111,8 @@ pub(crate) struct Number {
     pub(crate) float: f64,
     /// Written as a float (`1.0`, `1e3`), so that its natural type is float64.
     pub(crate) is_float: bool,
+    /// Set for a complex number, whose real part is `float`.
+    pub(crate) imaginary: Option<f64>,
 }
 
 impl Node {

@@ -379,6 +379,20 @@ impl Lexer<'_> {
     }
 
     fn number(&mut self) -> Result<(), Stop> {
+        let mut valid = self.scan_number();
+        if valid && matches!(self.peek(), Some('+' | '-')) {
+            // A complex number, such as `1+2i`.
+            valid = self.scan_number() && self.text[..self.pos].ends_with('i');
+        }
+        if !valid {
+            let text = crate::gofmt::quote(&self.text[self.start..self.pos]);
+            return self.error(format!("bad number syntax: {text}"));
+        }
+        self.emit(Kind::Number);
+        Ok(())
+    }
+
+    fn scan_number(&mut self) -> bool {
         self.accept("+-");
         let mut digits = "0123456789_";
         let mut decimal = true;
@@ -400,13 +414,12 @@ impl Lexer<'_> {
             self.accept("+-");
             self.accept_run("0123456789_");
         }
+        self.accept("i");
         if self.peek().is_some_and(is_alphanumeric) {
             self.next();
-            let text = crate::gofmt::quote(&self.text[self.start..self.pos]);
-            return self.error(format!("bad number syntax: {text}"));
+            return false;
         }
-        self.emit(Kind::Number);
-        Ok(())
+        true
     }
 }
 

@@ -1,44 +1,47 @@
 //! Certificates: `genCA`, `genSelfSignedCert`, `genSignedCert` and their relatives.
 //!
-//! Keys are ECDSA on P-256, not RSA as in sprig: they are made from the seed at once, where an RSA key takes seconds, and
-//! whoever speaks TLS takes either (docs/decisions/0005). Signatures are deterministic, so the same input gives the same certificate.
+//! Keys come from the seed and signatures are deterministic, so the same input gives the same certificate
+//! (docs/decisions/0006).
 
 mod der;
+mod generate;
+mod key;
+mod prime;
 
 use std::rc::Rc;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use p256::ecdsa::{Signature, SigningKey, signature::Signer as _};
+use key::PrivateKey;
 use rand_chacha::rand_core::Rng as _;
 
 use crate::{
     exec::Fault,
     funcs::{Answer, Call, Entry, any, date::utc_stamp, int, s},
     object::Object,
+    options::CertificateKeys,
     value::Value,
 };
 
-/// Making a key and a signature, in steps: about a millisecond.
+/// Making a signature, in steps: about a millisecond.
 const CERTIFICATE_STEPS: u64 = 5_000;
 
 pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
-    ("genPrivateKey", "s", |call, args| match s(args, 0) {
-        "ecdsa" => {
-            let key = new_key(call)?;
-            call.text(key_pem(&key))
-        }
-        kind @ ("rsa" | "dsa" | "ed25519" | "") => Err(Fault::message(format!(
-            "private keys of type {} cannot be made here; use \"ecdsa\"",
-            crate::gofmt::quote(kind)
-        ))),
-        kind => call.text(format!("Unknown type {kind}")),
+    ("genPrivateKey", "s", |call, args| {
+        let pem = match s(args, 0) {
+            "" | "rsa" => generate::rsa(call.run, 4096)?.to_pem()?,
+            "dsa" => generate::dsa_pem(call.run)?,
+            "ecdsa" => generate::ecdsa(call.run)?.to_pem()?,
+            "ed25519" => generate::ed25519(call.run)?.to_pem()?,
+            kind => format!("Unknown type {kind}"),
+        };
+        call.text(pem)
     }),
     ("genCA", "si", |call, args| {
         let key = new_key(call)?;
         authority(call, args, &key)
     }),
     ("genCAWithKey", "sis", |call, args| {
-        let key = read_key(s(args, 2))?;
+        let key = PrivateKey::from_pem(call.run, s(args, 2))?;
         authority(call, args, &key)
     }),
     ("genSelfSignedCert", "slli", |call, args| {
@@ -46,7 +49,7 @@ pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
         self_signed(call, args, &key)
     }),
     ("genSelfSignedCertWithKey", "sllis", |call, args| {
-        let key = read_key(s(args, 4))?;
+        let key = PrivateKey::from_pem(call.run, s(args, 4))?;
         self_signed(call, args, &key)
     }),
     ("genSignedCert", "sllia", |call, args| {
@@ -54,12 +57,14 @@ pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
         signed(call, args, &key)
     }),
     ("genSignedCertWithKey", "sllias", |call, args| {
-        let key = read_key(s(args, 5))?;
+        let key = PrivateKey::from_pem(call.run, s(args, 5))?;
         signed(call, args, &key)
     }),
     ("buildCustomCert", "ss", |_, args| {
         let decode = |text: &str, what: &str| {
-            let bytes = STANDARD.decode(text).map_err(|_| Fault::message(format!("unable to decode base64 {what}")))?;
+            let bytes = STANDARD
+                .decode(text.replace(['\r', '\n'], ""))
+                .map_err(|_| Fault::message(format!("unable to decode base64 {what}")))?;
             Ok::<_, Fault>(String::from_utf8_lossy(&bytes).into_owned())
         };
         let (cert, key) = (decode(s(args, 0), "certificate")?, decode(s(args, 1), "private key")?);
@@ -71,40 +76,11 @@ pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
     }),
 ];
 
-fn new_key(call: &mut Call<'_, '_>) -> Result<SigningKey, Fault> {
-    call.run.charge(CERTIFICATE_STEPS)?;
-    // A number beyond the order of the curve is no key; the odds are one in 2^32.
-    for _ in 0..16 {
-        let mut secret = [0_u8; 32];
-        call.run.rng.fill_bytes(&mut secret);
-        if let Ok(key) = SigningKey::from_slice(&secret) {
-            return Ok(key);
-        }
+fn new_key(call: &mut Call<'_, '_>) -> Result<PrivateKey, Fault> {
+    match call.run.options.certificate_keys {
+        CertificateKeys::Rsa => generate::rsa(call.run, 2048),
+        CertificateKeys::Ecdsa => generate::ecdsa(call.run),
     }
-    Err(Fault::message("no private key came out of the seed"))
-}
-
-fn public_point(key: &SigningKey) -> Vec<u8> {
-    key.verifying_key().to_sec1_point(false).as_bytes().to_vec()
-}
-
-fn key_pem(key: &SigningKey) -> String {
-    let body = der::sequence(&[
-        der::integer(&[1]),
-        der::octets(&key.to_bytes()),
-        der::explicit(0, &der::oid(der::P256)),
-        der::explicit(1, &der::bits(0, &public_point(key))),
-    ]);
-    der::to_pem("EC PRIVATE KEY", &body)
-}
-
-fn read_key(pem: &str) -> Result<SigningKey, Fault> {
-    let unsupported = || Fault::message("the private key is not an ECDSA key on P-256 in PEM");
-    let secret = match der::from_pem(pem, "EC PRIVATE KEY") {
-        Some(bytes) => der::sec1_secret(&bytes),
-        None => der::from_pem(pem, "PRIVATE KEY").and_then(|bytes| der::pkcs8_secret(&bytes)),
-    };
-    SigningKey::from_slice(&secret.ok_or_else(unsupported)?).map_err(|_| unsupported())
 }
 
 struct Request<'a> {
@@ -115,10 +91,10 @@ struct Request<'a> {
     is_ca: bool,
 }
 
-fn authority(call: &mut Call<'_, '_>, args: &[Value], key: &SigningKey) -> Answer {
+fn authority(call: &mut Call<'_, '_>, args: &[Value], key: &PrivateKey) -> Answer {
     let request = Request { name: s(args, 0), ips: Vec::new(), dns: Vec::new(), days: int(args, 1), is_ca: true };
     let subject = der::name(request.name);
-    issue(call, &request, key, &subject, key)
+    issue(call, &request, key, &subject, None, key)
 }
 
 fn request<'a>(args: &'a [Value]) -> Result<Request<'a>, Fault> {
@@ -145,40 +121,41 @@ fn request<'a>(args: &'a [Value]) -> Result<Request<'a>, Fault> {
     Ok(Request { name: s(args, 0), ips, dns, days: int(args, 3), is_ca: false })
 }
 
-fn self_signed(call: &mut Call<'_, '_>, args: &[Value], key: &SigningKey) -> Answer {
+fn self_signed(call: &mut Call<'_, '_>, args: &[Value], key: &PrivateKey) -> Answer {
     let request = request(args)?;
     let subject = der::name(request.name);
-    issue(call, &request, key, &subject, key)
+    issue(call, &request, key, &subject, None, key)
 }
 
-fn signed(call: &mut Call<'_, '_>, args: &[Value], key: &SigningKey) -> Answer {
+fn signed(call: &mut Call<'_, '_>, args: &[Value], key: &PrivateKey) -> Answer {
     let request = request(args)?;
     let Value::Object(object) = any(args, 4) else { return Err(Fault::message("the signer is not a certificate")) };
     let Object::Certificate { cert, key: signer } = &**object else {
         return Err(Fault::message("the signer is not a certificate"));
     };
-    let issuer = der::from_pem(cert, "CERTIFICATE").and_then(|bytes| der::subject(&bytes));
-    let issuer = issuer.ok_or_else(|| Fault::message("error parsing the certificate of the signer"))?;
-    let signer = read_key(signer)?;
-    issue(call, &request, key, &issuer, &signer)
+    let cert = der::from_pem(cert, "CERTIFICATE").unwrap_or_default();
+    let issuer = der::subject(&cert).ok_or_else(|| Fault::message("error parsing the certificate of the signer"))?;
+    let signer = PrivateKey::from_pem(call.run, signer)?;
+    issue(call, &request, key, &issuer, der::subject_key_id(&cert), &signer)
 }
 
 fn issue(
     call: &mut Call<'_, '_>,
     request: &Request<'_>,
-    key: &SigningKey,
+    key: &PrivateKey,
     issuer: &[u8],
-    signer: &SigningKey,
+    issuer_key_id: Option<&[u8]>,
+    signer: &PrivateKey,
 ) -> Answer {
     call.run.charge(CERTIFICATE_STEPS)?;
     let mut serial = [0_u8; 16];
     call.run.rng.fill_bytes(&mut serial);
     let start = call.run.now_unix_ms.div_euclid(1000);
     let end = start.saturating_add(request.days.clamp(-1_000_000, 1_000_000) * 86_400);
-    let point = public_point(key);
-    let key_id = |point: &[u8]| {
+    let public_key = key.public_key()?;
+    let key_id = |public_key: &[u8]| {
         use sha1::Digest as _;
-        sha1::Sha1::digest(point).to_vec()
+        sha1::Sha1::digest(public_key).to_vec()
     };
     // digitalSignature and keyEncipherment; an authority also signs certificates.
     let usage = if request.is_ca { (2, [0xa4]) } else { (5, [0xa0]) };
@@ -196,16 +173,18 @@ fn issue(
         ),
     ];
     if request.is_ca {
-        extensions.push(der::extension(der::SUBJECT_KEY_ID, false, &der::octets(&key_id(&point))));
+        extensions.push(der::extension(der::SUBJECT_KEY_ID, false, &der::octets(&key_id(&public_key))));
     }
-    let authority = der::sequence(&[der::implicit(0, &key_id(&public_point(signer)))]);
+    // Verifiers match this with the identifier in the CA certificate, which other tools compute differently.
+    let signer_key_id = key_id(&signer.public_key()?);
+    let authority = der::sequence(&[der::implicit(0, issuer_key_id.unwrap_or(&signer_key_id))]);
     extensions.push(der::extension(der::AUTHORITY_KEY_ID, false, &authority));
     if !request.ips.is_empty() || !request.dns.is_empty() {
         let mut names: Vec<Vec<u8>> = request.dns.iter().map(|dns| der::implicit(2, dns.as_bytes())).collect();
         names.extend(request.ips.iter().map(|ip| der::implicit(7, ip)));
         extensions.push(der::extension(der::SUBJECT_ALT_NAME, false, &der::sequence(&names)));
     }
-    let algorithm = der::sequence(&[der::oid(der::ECDSA_SHA256)]);
+    let algorithm = signer.signature_algorithm();
     let body = der::sequence(&[
         der::explicit(0, &der::integer(&[2])),
         der::integer(&serial),
@@ -213,12 +192,12 @@ fn issue(
         issuer.to_vec(),
         der::sequence(&[der::time(&utc_stamp(start)), der::time(&utc_stamp(end))]),
         der::name(request.name),
-        der::sequence(&[der::sequence(&[der::oid(der::EC_PUBLIC_KEY), der::oid(der::P256)]), der::bits(0, &point)]),
+        der::sequence(&[key.key_algorithm(), der::bits(0, &public_key)]),
         der::explicit(3, &der::sequence(&extensions)),
     ]);
-    let signature: Signature = signer.sign(&body);
-    let certificate = der::sequence(&[body, algorithm, der::bits(0, signature.to_der().as_bytes())]);
+    let signature = signer.sign(&body)?;
+    let certificate = der::sequence(&[body, algorithm, der::bits(0, &signature)]);
     let cert = der::to_pem("CERTIFICATE", &certificate);
     call.run.string(cert.len() * 2)?;
-    Ok(Value::object(Object::Certificate { cert, key: key_pem(key) }))
+    Ok(Value::object(Object::Certificate { cert, key: key.to_pem()? }))
 }

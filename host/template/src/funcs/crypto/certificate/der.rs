@@ -5,6 +5,13 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 pub(super) const ECDSA_SHA256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x02];
 pub(super) const EC_PUBLIC_KEY: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
 pub(super) const P256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
+pub(super) const P384: &[u8] = &[0x2b, 0x81, 0x04, 0x00, 0x22];
+pub(super) const P521: &[u8] = &[0x2b, 0x81, 0x04, 0x00, 0x23];
+pub(super) const ECDSA_SHA384: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x03];
+pub(super) const ECDSA_SHA512: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x04];
+pub(super) const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];
+pub(super) const RSA_SHA256: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x0b];
+pub(super) const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 pub(super) const KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x0f];
 pub(super) const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x25];
 pub(super) const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
@@ -44,6 +51,10 @@ pub(super) fn integer(bytes: &[u8]) -> Vec<u8> {
         content.insert(0, 0);
     }
     element(0x02, &content)
+}
+
+pub(super) fn null() -> Vec<u8> {
+    element(0x05, &[])
 }
 
 pub(super) fn boolean(value: bool) -> Vec<u8> {
@@ -143,21 +154,24 @@ pub(super) fn subject(certificate: &[u8]) -> Option<Vec<u8>> {
     Some(first(rest)?.2.to_vec())
 }
 
-/// The secret of an `EC PRIVATE KEY`.
-pub(super) fn sec1_secret(bytes: &[u8]) -> Option<Vec<u8>> {
-    let (_, content, ..) = first(bytes)?;
-    let (_, _, _, rest) = first(content)?;
-    let (tag, secret, ..) = first(rest)?;
-    (tag == 0x04).then(|| secret.to_vec())
+fn elements(bytes: &[u8]) -> impl Iterator<Item = Element<'_>> {
+    std::iter::successors(first(bytes), |(.., rest)| first(rest))
 }
 
-/// The secret of a `PRIVATE KEY` on P-256.
-pub(super) fn pkcs8_secret(bytes: &[u8]) -> Option<Vec<u8>> {
-    let (_, content, ..) = first(bytes)?;
-    let (_, _, _, rest) = first(content)?;
-    let (_, algorithm, _, rest) = first(rest)?;
-    let (_, kind, _, parameters) = first(algorithm)?;
-    let (_, curve, ..) = first(parameters)?;
-    let (tag, inner, ..) = first(rest)?;
-    (tag == 0x04 && kind == EC_PUBLIC_KEY && curve == P256).then(|| sec1_secret(inner)).flatten()
+/// The content of the element at an index.
+pub(super) fn child(bytes: &[u8], index: usize) -> Option<&[u8]> {
+    elements(bytes).nth(index).map(|(_, content, ..)| content)
+}
+
+/// The content of the first element with a tag.
+pub(super) fn tagged(bytes: &[u8], wanted: u8) -> Option<&[u8]> {
+    elements(bytes).find_map(|(tag, content, ..)| (tag == wanted).then_some(content))
+}
+
+/// The subject key identifier of a certificate, if it has one.
+pub(super) fn subject_key_id(certificate: &[u8]) -> Option<&[u8]> {
+    let body = child(child(certificate, 0)?, 0)?;
+    let mut extensions = elements(child(tagged(body, 0xa3)?, 0)?);
+    let (_, extension, ..) = extensions.find(|(_, fields, ..)| child(fields, 0) == Some(SUBJECT_KEY_ID))?;
+    child(tagged(extension, 0x04)?, 0)
 }

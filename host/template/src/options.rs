@@ -1,0 +1,19 @@
+//! Render settings that a release keeps for its lifetime.
+
+/// Options of [`render_with`](crate::render_with). Start from `Options::default()` and set fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Options {
+    /// The key type of `genCA`, `genSelfSignedCert` and `genSignedCert`.
+    pub certificate_keys: CertificateKeys,
+}
+
+/// The key type of generated certificates. It has no effect on any other random value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CertificateKeys {
+    /// RSA with 2048 bits, as in Helm.
+    #[default]
+    Rsa,
+    /// ECDSA on P-256, for releases that were installed with such keys.
+    Ecdsa,
+}
