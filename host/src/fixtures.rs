@@ -25,11 +25,9 @@ use crate::dev;
 use crate::driver::instance::Grants;
 use crate::driver::trial::{Trial, Tried};
 use crate::driver::{self, Instance, Services};
-use crate::metrics::Metrics;
-use crate::notice::Notices;
 use crate::plan::coloured;
 use crate::report::{Exit, Report, printable};
-use crate::runs::{RunLog, shown};
+use crate::runs::shown;
 use crate::ui::Ui;
 
 mod case;
@@ -113,7 +111,8 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
 fn read_text(path: &Path) -> Result<String, Report> {
     let place = path.display().to_string();
     let bytes = bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(place.clone()).exit(Exit::Usage))?;
-    String::from_utf8(bytes).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
+    let text = barbless_yaml::decode(&bytes).map(String::from);
+    text.map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
 }
 
 /// Reads all files of cases, in the order of their names.
@@ -176,17 +175,7 @@ impl Bench {
         let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
         let cluster = Cluster::new(app::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
-        let services = Arc::new(Services {
-            library: crate::driver::Library::default(),
-            health: crate::health::Assessor::default(),
-            cluster,
-            sandbox: app::sandbox(app::default_cache())?,
-            runs: RunLog::in_memory(),
-            notices: Notices::default(),
-            metrics: Metrics::default(),
-            owner: format!("test-{}", std::process::id()),
-            platform: facts,
-        });
+        let services = Services::temporary(cluster, app::sandbox(app::default_cache())?, "test", facts);
         let trials = BTreeMap::new();
         Ok(Self { package: package.to_owned(), manifest, grants, services, devcluster, trials, _platform: platform })
     }
@@ -197,7 +186,8 @@ impl Bench {
         if let Some(trial) = self.trials.get(&id) {
             return Ok(Arc::clone(trial));
         }
-        let instance = Instance::new(id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
+        let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
+        instance.auto_grant = dev::auto_grant(&self.package, &self.grants);
         let version = self.manifest.version.to_string();
         let trial = Arc::new(Trial::load(Arc::clone(&self.services), instance, &version).await?);
         self.trials.insert(id, Arc::clone(&trial));

@@ -190,12 +190,13 @@ fn none(findings: &[String], rule: &str) {
 #[test]
 fn crates_know_only_those_that_the_design_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
-        ("barbless-domain", [].as_slice()),
+        ("barbless-yaml", [].as_slice()),
+        ("barbless-domain", &["barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain"]),
-        ("barbless-cluster", &["barbless-domain"]),
-        ("barbless-template", &[]),
-        ("barbless-health", &[]),
-        ("barbless-devcluster", &[]),
+        ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
+        ("barbless-template", &["barbless-yaml"]),
+        ("barbless-health", &["barbless-yaml"]),
+        ("barbless-devcluster", &["barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
     ]);

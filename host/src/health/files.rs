@@ -84,7 +84,7 @@ fn no_checks(folder: &Path, why: &str) -> Report {
 
 pub(super) fn text(path: &Path) -> Result<String, Report> {
     let bytes = bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(path.display().to_string()))?;
-    String::from_utf8(bytes).map_err(|error| malformed("NotUtf8", path, error.to_string()))
+    barbless_yaml::decode(&bytes).map(String::from).map_err(|error| malformed("NotUtf8", path, error.to_string()))
 }
 
 pub(super) fn manifests(path: &Path) -> Result<Vec<Value>, Report> {

@@ -62,7 +62,7 @@ async fn read(path: PathBuf) -> Result<Vec<u8>, Report> {
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> Result<Configuration, Report> {
-    Configuration::parse(&path.display().to_string(), &String::from_utf8_lossy(bytes))
+    Configuration::parse(&path.display().to_string(), &barbless_yaml::decode_lossy(bytes))
         .map_err(|problems| Report::from(crate::driver::failure_of(&problems)).exit(Exit::Usage))
 }
 

@@ -278,7 +278,7 @@ fn parse(text: &str, ours: bool, left: &mut Budget) -> Result<Value, String> {
         budget.max_nodes = budget.max_nodes.min(left.nodes);
         budget.max_total_scalar_bytes = left.bytes;
     }
-    let value = serde_saphyr::from_str_with_options(content, options)
+    let value = barbless_yaml::from_str(content, options)
         .map_err(|error| error.without_snippet().to_string().lines().next().unwrap_or_default().to_owned())?;
     if left.pay(&value) { Ok(value) } else { Err("the documents repeat themselves too often".to_owned()) }
 }

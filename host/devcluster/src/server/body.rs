@@ -32,8 +32,8 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Decoded, ApiError> {
             Err(ApiError::bad_request(format!("the object provided is unrecognized: {error}")))
         }
         Err(_) => {
-            let text = std::str::from_utf8(bytes).map_err(|_| ApiError::bad_request("the body is not UTF-8"))?;
-            let value = serde_saphyr::from_str::<Value>(text)
+            let text = barbless_yaml::decode(bytes).map_err(|_| ApiError::bad_request("the body is not UTF-8"))?;
+            let value = barbless_yaml::from_str::<Value>(&text, serde_saphyr::Options::default())
                 .map_err(|error| ApiError::bad_request(format!("error converting YAML to JSON: {error}")))?;
             let value = crate::json::whole_numbers(value);
             if is_deeper(&value, DEPTH_MAX) {

@@ -17,6 +17,9 @@ use crate::package::Problem;
 /// with is a tenth of this; a larger one could not be published in an object of the cluster.
 pub(crate) const TEXT_BYTES: usize = 1024 * 1024;
 
+/// Helm's size limit for one file of a chart.
+const HELM_FILE_BYTES: usize = 5 * 1024 * 1024;
+
 /// Nesting of one file. The parser is recursive and takes some 45 KB of stack for a level in a build without optimisation.
 const DEPTH: usize = 100;
 
@@ -46,38 +49,44 @@ impl Document {
     /// # Errors
     /// Malformed text ends parsing at the first error; otherwise every duplicate key.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
-        if text.len() > TEXT_BYTES {
-            return Err(vec![
-                Problem::new("FileTooLarge", file, "", format!("is larger than {TEXT_BYTES} bytes"))
-                    .hint("move data that is no schema or manifest into another file"),
-            ]);
-        }
+        check_size(file, text, TEXT_BYTES)?;
+        let mut document = Self::empty(file);
         let blank = text.lines().all(|line| {
             let line = line.trim();
             line.is_empty() || line.starts_with('#') || line == "---"
         });
         if blank {
-            return Ok(Self { file: file.to_owned(), value: Value::Null, places: BTreeMap::new() });
+            return Ok(document);
         }
-        let mut options = Options::default();
-        options.duplicate_keys = DuplicateKeyPolicy::PassThrough;
-        options.legacy_octal_numbers = true;
-        options.with_snippet = false;
-        if let Some(budget) = options.budget.as_mut() {
-            budget.max_depth = DEPTH;
-        }
-        let parsed = on_deep_stack(|| serde_saphyr::from_str_with_options(text, options));
-        let node: Spanned<Node> = parsed.map_err(|error: serde_saphyr::Error| {
-            let place = error.location();
-            let mut problem = Problem::new("MalformedYaml", file, "", plain(&error.without_snippet().to_string()));
-            problem.line = place.map(|place| place.line());
-            problem.column = place.map(|place| place.column());
-            vec![problem]
-        })?;
-        let mut document = Self { file: file.to_owned(), value: Value::Null, places: BTreeMap::new() };
+        let node =
+            on_deep_stack(|| barbless_yaml::from_str(text, options())).map_err(|error| malformed(file, &error))?;
         let mut problems = Vec::new();
         document.value = document.take(node, &mut String::new(), &mut problems);
         if problems.is_empty() { Ok(document) } else { Err(problems) }
+    }
+
+    /// Parses a file by Helm's rules for `values.yaml`: the last of duplicate keys wins, and documents are merged in order.
+    ///
+    /// # Errors
+    /// The text is malformed or larger than 5 MiB.
+    pub fn parse_lenient(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
+        check_size(file, text, HELM_FILE_BYTES)?;
+        let nodes =
+            on_deep_stack(|| barbless_yaml::from_multiple(text, options())).map_err(|error| malformed(file, &error))?;
+        let mut document = Self::empty(file);
+        for node in nodes {
+            let value = document.take(node, &mut String::new(), &mut Vec::new());
+            if !value.is_object() {
+                // The caller reports the wrong type; a later document must not hide it.
+                return Ok(Self { value, ..document });
+            }
+            merge(&mut document.value, value);
+        }
+        Ok(document)
+    }
+
+    fn empty(file: &str) -> Self {
+        Self { file: file.to_owned(), value: Value::Null, places: BTreeMap::new() }
     }
 
     fn take(&mut self, node: Spanned<Node>, pointer: &mut String, problems: &mut Vec<Problem>) -> Value {
@@ -110,11 +119,10 @@ impl Document {
                         problem.line = Some(here.line);
                         problem.column = Some(here.column);
                         problems.push(problem);
-                    } else {
-                        self.places.insert(pointer.clone(), here);
-                        let value = self.take(member, pointer, problems);
-                        object.insert(key.value, value);
                     }
+                    self.places.insert(pointer.clone(), here);
+                    let value = self.take(member, pointer, problems);
+                    object.insert(key.value, value);
                     pointer.truncate(length);
                 }
                 Value::Object(object)
@@ -143,6 +151,46 @@ impl Document {
             problem.column = Some(place.column);
         }
         problem
+    }
+}
+
+fn check_size(file: &str, text: &str, limit: usize) -> Result<(), Vec<Problem>> {
+    if text.len() <= limit {
+        return Ok(());
+    }
+    Err(vec![
+        Problem::new("FileTooLarge", file, "", format!("is larger than {limit} bytes"))
+            .hint("move data that is no schema or manifest into another file"),
+    ])
+}
+
+fn options() -> Options {
+    let mut options = Options::default();
+    options.duplicate_keys = DuplicateKeyPolicy::PassThrough;
+    options.legacy_octal_numbers = true;
+    options.with_snippet = false;
+    if let Some(budget) = options.budget.as_mut() {
+        budget.max_depth = DEPTH;
+    }
+    options
+}
+
+fn malformed(file: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
+    let mut problem = Problem::new("MalformedYaml", file, "", plain(&error.without_snippet().to_string()));
+    problem.line = error.location().map(|place| place.line());
+    problem.column = error.location().map(|place| place.column());
+    vec![problem]
+}
+
+/// Merges maps recursively. Any other value, including `null`, replaces the earlier one.
+fn merge(earlier: &mut Value, later: Value) {
+    match (earlier, later) {
+        (Value::Object(earlier), Value::Object(later)) => {
+            for (key, value) in later {
+                merge(earlier.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (earlier, later) => *earlier = later,
     }
 }
 

@@ -100,3 +100,19 @@ fn the_deepest_document_fits_on_any_stack() {
     let deeper = "[".repeat(DEPTH + 2) + &"]".repeat(DEPTH + 2);
     assert!(Document::parse("a.yaml", &deeper).is_err());
 }
+
+#[test]
+fn go_yaml_syntax_keeps_its_line_numbers() {
+    let document = parse(&format!("a:\n{}b: [cat, -]\nc: 1\n---\n", "  # comment\n".repeat(200)));
+    assert_eq!(document.value, json!({"a": null, "b": ["cat", "-"], "c": 1}));
+    assert_eq!(document.place("/c"), Some(Place { line: 203, column: 1 }));
+}
+
+#[test]
+fn lenient_parsing_replaces_duplicate_keys_and_merges_documents() {
+    let lenient = |text| Document::parse_lenient("values.yaml", text).unwrap().value;
+    let text = "a: {old: 1}\na: {b: 1, c: 2}\n---\n---\na: {c: null, d: 0644}\n";
+    assert_eq!(lenient(text), json!({"a": {"b": 1, "c": null, "d": 420}}));
+    assert_eq!(lenient("# nothing\n"), Value::Null);
+    assert_eq!(lenient("[1]\n---\na: 1\n"), json!([1]));
+}

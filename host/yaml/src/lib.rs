@@ -1,0 +1,42 @@
+//! Reads the encodings and the YAML syntax that Helm and kubectl accept.
+//!
+//! Both use go-yaml, which accepts more than the YAML specification does. Input is parsed as it is first. Only if that
+//! fails is it rewritten by [`normalize`] and parsed again, so valid YAML keeps its meaning and is parsed once.
+#![forbid(unsafe_code)]
+#![warn(missing_docs)]
+
+mod encoding;
+mod normalize;
+#[cfg(test)]
+mod tests;
+
+pub use encoding::{EncodingError, decode, decode_lossy};
+pub use normalize::normalize;
+use serde::de::DeserializeOwned;
+use serde_saphyr::{Error, Options};
+
+/// Deserializes a single document.
+///
+/// # Errors
+/// The input is not YAML, does not fit `T`, or exceeds the budget in `options`.
+pub fn from_str<T: DeserializeOwned>(text: &str, options: Options) -> Result<T, Error> {
+    parse(text, options, |text, options| serde_saphyr::from_str_with_options(text, options))
+}
+
+/// Deserializes all documents that are not empty.
+///
+/// # Errors
+/// The same as for [`from_str`].
+pub fn from_multiple<T: DeserializeOwned>(text: &str, options: Options) -> Result<Vec<T>, Error> {
+    parse(text, options, |text, options| serde_saphyr::from_multiple_with_options(text, options))
+}
+
+fn parse<T>(text: &str, mut options: Options, parser: impl Fn(&str, Options) -> Result<T, Error>) -> Result<T, Error> {
+    // The parser limits the number of consecutive comments only if it has to report them.
+    options.emit_comments = false;
+    if let Some(budget) = options.budget.as_mut() {
+        // One anchor with many aliases is common in charts. The size after expansion is still limited.
+        budget.enforce_alias_anchor_ratio = false;
+    }
+    parser(text, options.clone()).or_else(|error| normalize(text).map_or(Err(error), |text| parser(&text, options)))
+}

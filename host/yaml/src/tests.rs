@@ -1,0 +1,62 @@
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::*;
+
+fn read(text: &str) -> Value {
+    from_str(text, Options::default()).expect(text)
+}
+
+/// The expected values are the output of `YAMLToJSON` in sigs.k8s.io/yaml 1.6.0, which Helm uses.
+#[test]
+fn go_yaml_syntax_gives_the_same_values() {
+    let cases: Vec<(String, Value)> = serde_json::from_str(include_str!("go-yaml.json")).unwrap();
+    for (text, expected) in cases {
+        assert_eq!(read(&text), expected, "{text}");
+        let standard = normalize(&text).expect(&text);
+        let strict = serde_saphyr::options! { strict_indentation: true };
+        assert_eq!(serde_saphyr::from_str_with_options::<Value>(&standard, strict).expect(&standard), expected);
+        assert_eq!(standard.lines().count(), text.lines().count(), "{text}");
+    }
+}
+
+#[test]
+fn many_comments_and_aliases_are_accepted() {
+    assert_eq!(read(&format!("a:\n{}b: 1\n", "  # comment\n".repeat(5000))), json!({"a": null, "b": 1}));
+    assert_eq!(read(&format!("- &a x\n{}", "- *a\n".repeat(299))), json!(vec!["x"; 300]));
+}
+
+#[test]
+fn an_error_points_at_the_mistake_and_not_at_accepted_syntax() {
+    let error = from_str::<Value>("a: [-]\n# comment\nb: c: d\n", Options::default()).unwrap_err();
+    assert_eq!(error.location().unwrap().line(), 3);
+}
+
+#[test]
+fn added_indentation_is_bounded() {
+    assert_eq!(normalize(&format!("{}a: [{}]", " ".repeat(10_000), "\nb,".repeat(10_000))), None);
+}
+
+#[test]
+fn the_bom_selects_the_encoding() {
+    let text = "\u{feff}a: 1\nb: é🐟";
+    assert_eq!(decode(text.as_bytes()).unwrap(), "a: 1\nb: é🐟");
+    for byte_order in [u16::to_le_bytes, u16::to_be_bytes] {
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(byte_order).collect();
+        assert_eq!(decode(&bytes).unwrap(), "a: 1\nb: é🐟");
+        for cut in 1..=3 {
+            let error = decode(&bytes[..bytes.len() - cut]).unwrap_err().to_string();
+            assert!(error.contains("not UTF-16 text: the first bad byte is at 20, on line 2"), "{error}");
+        }
+    }
+    assert!(decode(b"a\n\xe9").unwrap_err().to_string().contains("at 2, on line 2"));
+}
+
+proptest! {
+    #[test]
+    fn line_numbers_are_preserved_for_any_input(text in "[aé2 \n\t:\\-\\[\\]{}&*!|>'\"#,?%\\\\]{0,40}") {
+        if let Some(standard) = normalize(&text) {
+            prop_assert_eq!(standard.matches('\n').count(), text.matches('\n').count());
+        }
+    }
+}
