@@ -57,6 +57,14 @@ pub(crate) fn read(text: &str, nodes: usize) -> Result<Json, ReadError> {
             return Err(ReadError { line: 1, column: 0, message, too_large: false });
         }
     }
+    match parse(text, nodes) {
+        Err(error) if !error.too_large => barbless_yaml::normalize(text).map_or(Err(error), |text| parse(&text, nodes)),
+        result => result,
+    }
+}
+
+/// Reads the first document of standard YAML.
+fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
     // libyaml gives a block scalar its final line break only if the text has it; the parser underneath always does.
     let cut_off = (!text.ends_with('\n')).then(|| text.chars().count());
     let mut reader = Reader { frames: Vec::new(), anchors: HashMap::new(), used: 0, nodes, root: None, key_at: None };
@@ -71,7 +79,7 @@ pub(crate) fn read(text: &str, nodes: usize) -> Result<Json, ReadError> {
                 if error.info().contains("trailing content after") && reader.frames.is_empty() {
                     let end = text.len() - rest().len();
                     return match &text[..end] {
-                        shorter if shorter.len() < text.len() => read(shorter, nodes),
+                        shorter if shorter.len() < text.len() => parse(shorter, nodes),
                         _ => Err(plain(format!("yaml: {}", error.info()))),
                     };
                 }
@@ -434,4 +442,23 @@ fn short_float(f: f64) -> String {
     #[expect(clippy::cast_possible_truncation, reason = "the narrowing is what is imitated")]
     let narrow = f as f32;
     narrow.to_string().parse::<f64>().map_or_else(|_| narrow.to_string(), crate::gofmt::float)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn go_yaml_syntax_gives_the_same_values() {
+        let cases: Vec<(String, Json)> = serde_json::from_str(include_str!("../../../yaml/src/go-yaml.json")).unwrap();
+        for (text, expected) in cases {
+            assert_eq!(read(&text, 100).expect(&text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn limits_and_line_numbers_apply_to_go_yaml_syntax() {
+        assert!(read("a: [\n1, 2, 3, 4, 5, 6]\n", 5).unwrap_err().too_large);
+        assert_eq!(read("a: [\n1]\nb: c: d\n", 100).unwrap_err().line, 3);
+    }
 }
