@@ -1,11 +1,15 @@
-//! Reads a package from a folder: the files that belong to a bundle, bounded, and no link followed.
+//! Reads a package from a folder: the files that belong to a bundle, bounded, and no link followed out of it.
 
+pub(crate) mod chart;
+pub(crate) mod chart_files;
+mod checkout;
 pub mod platform;
 
 use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use barbless_domain::deckhouse::ignored::IGNORED_HOOKS;
 use barbless_domain::declaration::v1;
 use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
@@ -20,6 +24,9 @@ pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 pub(crate) const PACKAGE_BYTES: u64 = 256 * 1024 * 1024;
 /// Folders below each other.
 pub(crate) const DEPTH: usize = 16;
+/// Top-level entries that count whatever `.helmignore` says.
+const READ_BY_HOST: [&str; 7] =
+    [".helmignore", "package.yaml", "values.yaml", "changelog.yaml", "images_digests.json", "openapi", "hooks"];
 
 /// Packages in a folder of this machine: one folder, one version.
 #[derive(Debug, Clone)]
@@ -52,7 +59,7 @@ pub(crate) fn belongs(path: &str) -> bool {
     match path.split_once('/') {
         None => path != "dev.yaml",
         // All of it: a link or a file with a wrong ending is told rather than not read.
-        Some(_) if is_of_bindings(path) => true,
+        Some(_) if is_of_bindings(path) || path == IGNORED_HOOKS => true,
         Some(("hooks", rest)) => rest.ends_with(".wasm") && !rest.contains('/'),
         Some((first, _)) => first != "target" && first != crate::fixtures::FOLDER,
     }
@@ -73,10 +80,15 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
     if !folder.is_dir() {
         return Err(Report::new("PackageNotFound", "there is no such folder")
             .at(shown)
-            .hint("give the folder that holds package.yaml")
+            .hint("give the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)")
             .exit(crate::report::Exit::NotFound));
     }
-    below(folder, "")
+    Ok(checkout::scan_hooks(folder).record(below(folder, "")?))
+}
+
+/// Reads a package folder, a chart folder or a chart archive.
+pub(crate) fn read_application(path: &Path) -> Result<PackageSource, Report> {
+    if chart::is_chart(path) { chart::read(path) } else { read(path) }
 }
 
 /// What is published of a package: not what `.helmignore` lists. What the host itself reads stays, because packages list
@@ -85,14 +97,13 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
 /// # Errors
 /// If `.helmignore` is malformed.
 pub(crate) fn without_ignored(source: &PackageSource) -> Result<PackageSource, Report> {
-    const READ: [&str; 7] =
-        [".helmignore", "package.yaml", "values.yaml", "changelog.yaml", "images_digests.json", "openapi", "hooks"];
-    let rules =
-        barbless_template::IgnoreRules::parse(&String::from_utf8_lossy(source.get(".helmignore").unwrap_or_default()));
+    let rules = barbless_template::IgnoreRules::parse(&barbless_yaml::decode_lossy(
+        source.get(".helmignore").unwrap_or_default(),
+    ));
     let rules = rules.map_err(|why| Report::new("BadIgnoreFile", why).at(".helmignore"))?;
     let mut kept = PackageSource::new();
     for (path, bytes) in source.iter() {
-        if !rules.ignores(path) || path.split('/').next().is_some_and(|first| READ.contains(&first)) {
+        if !rules.ignores(path) || path.split('/').next().is_some_and(|first| READ_BY_HOST.contains(&first)) {
             kept.insert(path, bytes.to_vec()).map_err(|problem| Report::new(&problem.reason, problem.to_string()))?;
         }
     }
@@ -138,6 +149,7 @@ pub(crate) fn walk(
     path: &str,
     mut visit: impl FnMut(&Path, &str) -> Result<(), Report>,
 ) -> Result<(), Report> {
+    let exclusions = checkout::Exclusions::of(folder);
     let mut open: Vec<(PathBuf, String, usize)> = vec![(folder.to_owned(), path.to_owned(), 0)];
     while let Some((at, prefix, depth)) = open.pop() {
         let failed =
@@ -154,6 +166,9 @@ pub(crate) fn walk(
                 continue;
             }
             let kind = entry.file_type().map_err(|error| failed(&error))?;
+            if exclusions.skips(&inner, kind.is_dir()) {
+                continue;
+            }
             if kind.is_dir() {
                 let left_out = inner == "target" || inner == crate::fixtures::FOLDER;
                 if (inner.starts_with("hooks/") && !is_of_bindings(&inner)) || left_out {
@@ -167,12 +182,15 @@ pub(crate) fn walk(
                 open.push((path, inner, depth + 1));
             } else if !belongs(&inner) {
                 // Not part of the bundle.
-            } else if kind.is_symlink() {
-                return Err(Report::new("PackageLink", "a package must not contain links")
-                    .at(place)
-                    .hint("replace the link by the file that it leads to"));
-            } else if kind.is_file() {
+            } else if kind.is_file() || (kind.is_symlink() && checkout::is_internal_link(folder, &path)) {
                 visit(&path, &inner)?;
+            } else if kind.is_symlink() {
+                if exclusions.skips_link(&inner) {
+                    continue;
+                }
+                return Err(Report::new("PackageLink", "links must lead to a file of the package")
+                    .at(place)
+                    .hint("replace the link by what it leads to, or list it in .helmignore"));
             } else {
                 return Err(Report::new("PackageOddFile", "neither a file nor a folder").at(place));
             }

@@ -1,6 +1,5 @@
 //! `barbless render`: what a package or a chart becomes, without a cluster and without hooks.
 
-mod chart_files;
 mod given;
 mod global;
 #[cfg(test)]
@@ -8,20 +7,19 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use barbless_domain::deckhouse::{ignored, overrides};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, Package};
 use barbless_domain::queue::Time;
-use barbless_domain::requirement::Platform;
-use barbless_domain::values::{GLOBAL, Patches, Values};
+use barbless_domain::values::{self, GLOBAL, Patches};
 use barbless_template as template;
 use serde_json::{Map, Value};
 
 use crate::app;
-use crate::bundle::platform;
+use crate::bundle::{chart, chart_files, platform};
 use crate::cli::Render;
 use crate::dev;
 use crate::driver::{self, Seed, View};
@@ -44,6 +42,8 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     }
     let rendered = match kind(&args.package)? {
         Kind::Package => package(args)?,
+        // Only a package sees a platform.
+        Kind::Chart if args.platform.is_some() => package(args)?,
         Kind::Chart => chart(args)?,
     };
     for warning in &rendered.warnings {
@@ -88,7 +88,7 @@ enum Kind {
 }
 
 fn kind(path: &Path) -> Result<Kind, Report> {
-    if path.is_file() && path.extension().is_some_and(|extension| extension == "tgz") {
+    if chart::is_archive(path) || (path.join(MANIFEST).is_file() && chart::is_chart(path)) {
         return Ok(Kind::Chart);
     }
     if path.join(MANIFEST).is_file() || path.join(MODULE_MANIFEST).is_file() {
@@ -118,14 +118,25 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     let id = dev::identity_of(&package.manifest, Some(&args.namespace), args.name.as_deref())
         .map_err(|report| report.hint("give another --name or --namespace"))?;
     let name = id.name().to_owned();
-    let kube_version = args.kube_version.clone().unwrap_or_else(|| KUBE_VERSION.to_owned());
-    let platform = match id.is_module() {
-        true => global::platform(&args.package, given.remove(GLOBAL), &kube_version)?,
-        false => Platform::default(),
+    for ignored in ignored::conditions(&package) {
+        tracing::warn!("{}", ignored.message);
+    }
+    let global = if id.is_module() { given.remove(GLOBAL).unwrap_or_default() } else { Value::Null };
+    let given_version = global["discovery"]["kubernetesVersion"].clone();
+    let discovered = || template::kube_version(given_version.as_str()?).ok();
+    let kube_version = args.kube_version.clone().or_else(discovered).unwrap_or_else(|| KUBE_VERSION.to_owned());
+    let platform = global::platform(args, &package, global, &kube_version)?;
+    let computed = match id.is_module() {
+        true => overrides::compute(&package, given),
+        false => values::compute(&package, &given.into(), &Patches::EMPTY, None, GuestLimits::default().values_bytes),
     };
-    let bytes = GuestLimits::default().values_bytes;
-    let values = Values::new(Arc::new(package.clone()), Value::Object(given), Patches::default(), None, bytes)
-        .map_err(|problems| Report::from(driver::failure_of(&problems)))?;
+    let computed = computed.map_err(|problems| Report::from(driver::failure_of(&problems)))?;
+    let mut values = Value::clone(&computed.values);
+    if given_version.is_string() {
+        // Deckhouse writes it without the leading `v`.
+        values[GLOBAL] = platform.global();
+        values[GLOBAL]["discovery"]["kubernetesVersion"] = given_version;
+    }
     let mut api_versions: BTreeSet<String> = args.api_versions.iter().cloned().collect();
     if !api_versions.is_empty() {
         api_versions.extend(template::Capabilities::default().api_versions);
@@ -134,14 +145,16 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     let view = View {
         registry: None,
         platform,
-        values: Value::clone(&values.computed().values),
-        settings: Value::clone(&values.computed().settings),
+        values,
+        settings: Value::clone(&computed.settings),
         namespace: args.namespace.clone(),
         name,
         revision: if args.is_upgrade { 2 } else { 1 },
         is_install: !args.is_upgrade,
         now: Time(u64::try_from(now_unix_ms).unwrap_or_default()),
         seed: Seed(seed),
+        release_name: None,
+        certificate_keys: template::CertificateKeys::Rsa,
         kube_version,
         api_versions,
     };
@@ -155,7 +168,7 @@ fn chart(args: &Render) -> Result<template::Rendered, Report> {
             .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last")
             .exit(Exit::Usage));
     }
-    let files = chart_files::read(&args.package)?;
+    let files = chart_files::read(&args.package, chart_files::Selection::Helm)?;
     let values = given::values(args)?;
     let (seed, now_unix_ms) = if args.random { fresh()? } else { (seed(&args.namespace, &name), clock()?) };
     let mut capabilities = template::Capabilities::default();

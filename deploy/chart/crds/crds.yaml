@@ -135,6 +135,9 @@ spec:
                 description: Settings of the package.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              settingsVersion:
+                description: Accepted for compatibility with Deckhouse. Has no effect.
+                type: number
               update:
                 description: How new versions are taken.
                 nullable: true
@@ -699,6 +702,8 @@ spec:
                     enum:
                     - HTTP
                     - HTTPS
+                    - http
+                    - https
                     nullable: true
                     type: string
                   shareCredentialsWith:
@@ -1112,6 +1117,12 @@ spec:
                 description: Settings of the module.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              source:
+                description: Accepted for compatibility with Deckhouse. Has no effect.
+                type: string
+              updatePolicy:
+                description: Accepted for compatibility with Deckhouse. Has no effect.
+                type: string
               version:
                 description: Version of the schema that the settings are written in; the latest if absent.
                 format: int32

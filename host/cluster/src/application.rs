@@ -189,7 +189,17 @@ fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
     let id = id.map_err(|error| bad("BadName", error.to_string()))?;
     let application: Application =
         serde_json::from_value(object.clone()).map_err(|error| bad("BadApplication", error.to_string()))?;
-    Ok(SeenApplication { id, uid: text("uid"), desired: desired(&application), application: Arc::new(application) })
+    let mut desired = desired(&application);
+    for (field, hint) in [
+        ("settingsVersion", "settings are not converted: write them for the schema of spec.packageVersion"),
+        ("releaseChannel", "spec.packageVersion selects the version"),
+    ] {
+        if !object["spec"][field].is_null() {
+            let failure = Failure::new("FieldHasNoEffect", "has no effect").hint(hint);
+            desired.refused.push(RefusedRequest { place: format!("spec.{field}"), failure });
+        }
+    }
+    Ok(SeenApplication { id, uid: text("uid"), desired, application: Arc::new(application) })
 }
 
 /// What an Application wants, as the pipeline reads it.

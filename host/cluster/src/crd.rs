@@ -22,6 +22,8 @@ pub const GROUP: &str = "deckhouse.io";
 pub const VERSION: &str = "v1alpha1";
 /// Finalizer on an Application whose objects are not removed yet.
 pub const FINALIZER: &str = "application.deckhouse.io/barbless";
+/// Fields of a ModuleConfig's `spec` that are accepted and have no effect.
+pub const IGNORED_MODULE_CONFIG_FIELDS: [&str; 2] = ["source", "updatePolicy"];
 
 /// One of the kinds of this group.
 #[must_use]
@@ -552,10 +554,10 @@ pub struct Registry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Scheme {
     /// In the clear.
-    #[serde(rename = "HTTP")]
+    #[serde(rename = "HTTP", alias = "http")]
     Http,
     /// Over TLS.
-    #[serde(rename = "HTTPS")]
+    #[serde(rename = "HTTPS", alias = "https")]
     Https,
 }
 
@@ -627,6 +629,16 @@ pub fn crds() -> Vec<Value> {
         {"rule": "self.metadata.name != 'global' || !(has(self.spec.enabled) || has(self.spec.maintenance))",
          "message": "global hooks always run: the ModuleConfig 'global' has only settings and their version"},
     ]);
+    // Deckhouse's CRDs accept these too.
+    let without_effect =
+        |kind| json!({"type": kind, "description": "Accepted for compatibility with Deckhouse. Has no effect."});
+    spec_properties(&mut application)["settingsVersion"] = without_effect("number");
+    for field in IGNORED_MODULE_CONFIG_FIELDS {
+        spec_properties(&mut config)[field] = without_effect("string");
+    }
+    if let Value::Array(schemes) = &mut spec_properties(&mut repository)["registry"]["properties"]["scheme"]["enum"] {
+        schemes.extend(["http", "https"].map(Value::from));
+    }
     vec![
         application,
         definition(&ApplicationPackage::crd()),
@@ -635,6 +647,10 @@ pub fn crds() -> Vec<Value> {
         definition(&Module::crd()),
         config,
     ]
+}
+
+fn spec_properties(crd: &mut Value) -> &mut Value {
+    &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
 }
 
 fn definition(crd: &CustomResourceDefinition) -> Value {

@@ -107,7 +107,21 @@ impl Cluster {
         generation: i64,
         verdict: Result<u32, &Failure>,
     ) -> Result<(), Error> {
-        let mut conditions = conditions("Accepted", verdict.map(|_| ""));
+        self.report_module_config_with(name, generation, verdict, "").await
+    }
+
+    /// As [`Self::report_module_config`], with a message for the condition of an accepted ModuleConfig.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn report_module_config_with(
+        &self,
+        name: &str,
+        generation: i64,
+        verdict: Result<u32, &Failure>,
+        message: &str,
+    ) -> Result<(), Error> {
+        let mut conditions = conditions("Accepted", verdict.map(|_| message));
         conditions[0]["observedGeneration"] = generation.into();
         let fields = json!({
             "observedGeneration": generation, "version": verdict.map(|it| it.to_string()).unwrap_or_default(),

@@ -111,8 +111,9 @@ impl Cluster {
         operation: &Operation,
         jq: &dyn Jq,
     ) -> Performed {
-        let result = match self.resolve(&operation.target.gvk).await {
-            Ok(resource) => {
+        let result = match Box::pin(self.resolve_target(operation)).await {
+            Ok(None) => Ok(Performed::of(OperationResult::Unchanged)),
+            Ok(Some(resource)) => {
                 let mut operation = operation.clone();
                 match settle(application, &mut operation, resource.scope) {
                     Ok(()) => {
@@ -125,6 +126,22 @@ impl Cluster {
             Err(error) => Err(error.into()),
         };
         result.unwrap_or_else(|refusal| Performed::of(refusal.into_result(operation)))
+    }
+
+    /// `None` if no version of the kind is served, so that the object cannot exist, and the operation tolerates that.
+    async fn resolve_target(&self, operation: &Operation) -> Result<Option<Resource>, Error> {
+        let gvk = &operation.target.gvk;
+        match self.resolve(gvk).await {
+            Err(Error::KindNotServed { .. }) if operation.tolerates_missing_object() => {}
+            resolved => return resolved.map(Some),
+        }
+        // The cached answer may be older than the CRD.
+        self.inner.discovery.forget_version(&gvk.api_version());
+        match self.resolve_any(gvk).await {
+            Err(Error::KindNotServed { .. }) => Ok(None),
+            Ok(resource) if resource.api.version != gvk.version => Err(Error::KindNotServed { gvk: gvk.clone() }),
+            resolved => resolved.map(Some),
+        }
     }
 }
 

@@ -107,6 +107,16 @@ pub struct Operation {
 }
 
 impl Operation {
+    /// Whether it succeeds if its object does not exist.
+    #[must_use]
+    pub fn tolerates_missing_object(&self) -> bool {
+        match self.action {
+            Action::Delete { .. } => true,
+            Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } => self.ignore_missing_object,
+            _ => false,
+        }
+    }
+
     /// The word of the act, as in the contract.
     #[must_use]
     pub fn verb(&self) -> &'static str {

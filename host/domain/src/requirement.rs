@@ -17,6 +17,8 @@ use serde::{Deserialize, Serialize};
 
 /// Characters of one constraint.
 const CONSTRAINT_CHARACTERS: usize = 256;
+/// What the platform version `dev` stands for.
+const DEV_VERSION: Version = Version::new(2, 0, 0);
 
 /// A semantic-version constraint.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +87,22 @@ impl Constraint {
             let mentions_pre = all.iter().any(|comparator| !comparator.version.pre.is_empty());
             (version.pre.is_empty() || mentions_pre) && all.iter().all(|comparator| comparator.matches(version))
         })
+    }
+
+    /// A version that satisfies all constraints: that of a `dev` platform if possible, else one next to a bound.
+    pub(crate) fn satisfying(constraints: &[&Self]) -> Option<Version> {
+        let bounds = constraints.iter().flat_map(|it| it.any.iter().flatten()).map(|it| &it.version);
+        let near = bounds.flat_map(|it| {
+            [
+                release(it),
+                Version::new(it.major, it.minor, it.patch.saturating_add(1)),
+                Version::new(it.major, it.minor.saturating_add(1), 0),
+                Version::new(it.major.saturating_add(1), 0, 0),
+                it.clone(),
+            ]
+        });
+        let mut candidates = [DEV_VERSION].into_iter().chain(near).chain([Version::new(0, 0, 0)]);
+        candidates.find(|version| constraints.iter().all(|it| it.matches(version)))
     }
 
     /// The constraint as it was written.
@@ -431,7 +449,7 @@ impl Platform {
     /// # Errors
     /// As [`parse_version`].
     pub fn parse_platform_version(text: &str) -> Result<Version, BadConstraint> {
-        if text == "dev" { Ok(Version::new(2, 0, 0)) } else { parse_version(text) }
+        if text == "dev" { Ok(DEV_VERSION) } else { parse_version(text) }
     }
 }
 

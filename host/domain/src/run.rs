@@ -369,7 +369,7 @@ impl fmt::Display for RunEnd {
             Self::Denied { what } => write!(f, "denied: {what}"),
             Self::BadOutput { what } => write!(f, "bad output: {what}"),
             Self::Cancelled { why } => write!(f, "stopped: {why}"),
-            Self::OperationRefused { what } => write!(f, "refused by the API server: {what}"),
+            Self::OperationRefused { what } => write!(f, "operation refused: {what}"),
             Self::Unsettled { what } => write!(f, "not carried out: {what}"),
             Self::HostFault { what } => write!(f, "could not be run: {what}"),
         }

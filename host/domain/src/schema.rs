@@ -7,6 +7,7 @@
 //!
 //! Messages never contain values of the document that is checked: settings hold passwords.
 
+mod defaults;
 mod expand;
 mod rule;
 
@@ -122,6 +123,7 @@ struct Compiled {
     properties: BTreeSet<String>,
     validator: jsonschema::Validator,
     rules: RuleTree,
+    key_patterns: defaults::KeyPatterns,
 }
 
 impl fmt::Debug for Schema {
@@ -164,6 +166,7 @@ impl Schema {
             Ok(validator) if problems.is_empty() => Ok(Self(Arc::new(Compiled {
                 file: schema.document.file.clone(),
                 properties: schema.properties(),
+                key_patterns: defaults::KeyPatterns::compile(&closed, |pattern| options.build(pattern).ok()),
                 document: closed,
                 validator,
                 rules,
@@ -196,7 +199,7 @@ impl Schema {
     /// `DefaultsTooLarge`; the document then has only some of them.
     pub fn fill_defaults(&self, subject: &str, value: &mut Value) -> Result<(), Vec<Problem>> {
         let mut budget = DEFAULTS_BYTES;
-        fill(&self.0.document, value, &mut budget).ok_or_else(|| {
+        defaults::fill(&self.0.document, &self.0.key_patterns, value, &mut budget).ok_or_else(|| {
             let message = format!("the defaults of {} take more than {} MiB", self.0.file, DEFAULTS_BYTES >> 20);
             vec![Problem::new("DefaultsTooLarge", subject, "", message).hint("defaults in nested lists multiply")]
         })
@@ -320,45 +323,6 @@ fn footprint(value: &Value) -> usize {
         Value::Object(object) => 512 + object.iter().map(|(name, it)| name.len() + footprint(it)).sum::<usize>(),
         _ => 0,
     }
-}
-
-/// Nothing once the budget is spent. A step counts as a byte, which bounds the time as well.
-fn fill(schema: &Value, value: &mut Value, budget: &mut usize) -> Option<()> {
-    *budget = budget.checked_sub(1)?;
-    match value {
-        Value::Object(object) => {
-            let properties = schema.get("properties").and_then(Value::as_object);
-            for (name, schema) in properties.into_iter().flatten() {
-                *budget = budget.checked_sub(1)?;
-                if let (None, Some(default)) = (object.get(name), schema.get("default")) {
-                    *budget = budget.checked_sub(name.len() + footprint(default))?;
-                    object.insert(name.clone(), default.clone());
-                }
-                if let Some(member) = object.get_mut(name) {
-                    fill(schema, member, budget)?;
-                }
-            }
-            if let Some(additional) = schema.get("additionalProperties").filter(|schema| schema.is_object()) {
-                let others =
-                    object.iter_mut().filter(|(name, _)| !properties.is_some_and(|known| known.contains_key(*name)));
-                for (_, member) in others {
-                    fill(additional, member, budget)?;
-                }
-            }
-        }
-        Value::Array(items) => {
-            if let Some(schema) = schema.get("items") {
-                for item in items {
-                    fill(schema, item, budget)?;
-                }
-            }
-        }
-        _ => {}
-    }
-    for part in schema.get("allOf").and_then(Value::as_array).into_iter().flatten() {
-        fill(part, value, budget)?;
-    }
-    Some(())
 }
 
 fn immutable(

@@ -100,11 +100,14 @@ pub(crate) fn read_package(folder: &Path) -> Result<PackageSource, Report> {
             .hint("give its global-hooks/ or a folder of its modules/; barbless dev runs all of it")
             .exit(Exit::Usage));
     }
-    let source = super::read(folder)?;
-    Ok(match around(folder) {
-        Some((_, name)) => with_manifest(&name, source),
-        None => source,
-    })
+    match around(folder) {
+        Some((_, name)) => Ok(with_manifest(&name, super::read(folder)?)),
+        None if folder.join(MODULE_MANIFEST).is_file() => {
+            let absolute = folder.canonicalize().unwrap_or_default();
+            Ok(with_manifest(&absolute.file_name().unwrap_or_default().to_string_lossy(), super::read(folder)?))
+        }
+        None => super::read_application(folder),
+    }
 }
 
 /// What cannot be looked at is not taken for absent.

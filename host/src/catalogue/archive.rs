@@ -6,6 +6,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 
+use barbless_domain::deckhouse::ignored::HookScan;
 use barbless_domain::event::Failure;
 use barbless_domain::package::{FILES_MAX, PackageSource};
 use flate2::read::MultiGzDecoder;
@@ -46,6 +47,14 @@ pub(super) fn unpack(layers: &[Vec<u8>]) -> Result<PackageSource, Failure> {
 pub(super) fn unpack_within(layers: &[Vec<u8>], bytes_left: u64) -> Result<PackageSource, Failure> {
     let mut tree = Tree { files: BTreeMap::new(), bytes_left, entries: 0 };
     layers.iter().try_for_each(|layer| tree.add(layer))?;
+    let mut hooks = HookScan::default();
+    if bundle::chart::has_chart_metadata(&tree.files) {
+        bundle::chart::retain_package_files(&mut tree.files);
+    } else {
+        tree.files.retain(|path, _| !path.split('/').any(bundle::is_hidden));
+        tree.files.iter().for_each(|(path, bytes)| hooks.add(path, bytes));
+        tree.files.retain(|path, _| bundle::belongs(path));
+    }
     let mut folded = BTreeSet::new();
     if let Some(path) = tree.files.keys().find(|path| !folded.insert(path.to_lowercase())) {
         return Err(refuse("DuplicateFile", path, "differs from another file in case only"));
@@ -57,7 +66,7 @@ pub(super) fn unpack_within(layers: &[Vec<u8>], bytes_left: u64) -> Result<Packa
         }
         source.insert(&path, bytes).map_err(|problem| refuse(&problem.reason, &path, &problem.message))?;
     }
-    Ok(source)
+    Ok(hooks.record(source))
 }
 
 struct Tree {
@@ -114,9 +123,7 @@ impl Tree {
             allowance.set(size + HEADER_BYTES);
             let mut bytes = vec![0; size as usize];
             entry.read_exact(&mut bytes).map_err(broken)?;
-            if bundle::belongs(&path) && !path.split('/').any(bundle::is_hidden) {
-                self.files.insert(path, bytes);
-            }
+            self.files.insert(path, bytes);
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use barbless_cluster::Cluster;
 use barbless_domain::configuration::KIND;
+use barbless_domain::requirement::Platform;
 use clap::{Args as _, FromArgMatches as _};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
@@ -14,6 +15,7 @@ use super::{Script, build_hooks, interrupted};
 use crate::app;
 use crate::bundle::platform;
 use crate::cli::{self, Connection, Dev, Output};
+use crate::local_platform::LocalPlatform;
 use crate::operator::{Config, LEASE, Operator};
 use crate::report::{Exit, Report};
 use crate::ui::Ui;
@@ -37,10 +39,14 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let ui = Ui::new(args.output != Output::Table);
     let script = script(args)?;
     let scratch = tempfile::tempdir().map_err(|error| Report::of("FileUnwritable", &error))?;
-    // What costs nothing is checked before hooks are built.
-    config(args, scratch.path())?;
     let applications = args.package.join(PACKAGES).read_dir().into_iter().flatten().flatten().map(|it| it.path());
-    for folder in platform::packages(&args.package)?.into_iter().chain(applications) {
+    let folders: Vec<_> = platform::packages(&args.package)?.into_iter().chain(applications).collect();
+    let local =
+        LocalPlatform::of_packages(&args.package, &folders, args.platform.as_deref(), super::KUBERNETES_VERSION)?
+            .announce();
+    // What costs nothing is checked before hooks are built.
+    config(args, &local, scratch.path())?;
+    for folder in folders {
         build_hooks(&folder, &ui)?;
     }
 
@@ -49,7 +55,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let client = app::client_of(&devcluster);
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
     let sandbox = app::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(app::default_cache))?;
-    let operator = Box::pin(Operator::start(client, sandbox, config(args, scratch.path())?)).await?;
+    let operator = Box::pin(Operator::start(client, sandbox, config(args, &local, scratch.path())?)).await?;
     ui.heading(&format!("platform {}", args.package.display()));
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
     let mut session = Box::pin(Session::open(args, Arc::clone(operator.shared()), ui, &script)).await?;
@@ -69,7 +75,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let (operated, lived) = tokio::join!(operating, living);
     let cut_short = || match args.once {
         true => Err(Report::new("Interrupted", "stopped by the user").exit(Exit::Interrupted)),
-        false => Ok(Vec::new()),
+        false => Ok(barbless_domain::leftovers::Leftovers::default()),
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
     let exit = if args.once { summary::conclude(&session, &result, begun) } else { result.map(|_| Exit::Ok) };
@@ -94,10 +100,12 @@ fn script(args: &Dev) -> Result<Script, Report> {
 }
 
 /// An operator with its defaults, whatever the environment says to others, that grants what is requested.
-fn config(args: &Dev, scratch: &Path) -> Result<Config, Report> {
+fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Report> {
     let file = scratch.join("configuration.yaml");
     let grants = ["modules", "packages"].map(|key| json!({key: ["*"], "asRequested": true}));
-    let configuration = json!({"kind": KIND, "platform": {"version": "dev"}, "grants": grants});
+    let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
+    let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
+    let configuration = json!({"kind": KIND, "platform": platform, "grants": grants});
     std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
     // The Lease outlasts the sleep of a laptop.
     let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];

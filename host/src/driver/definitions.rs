@@ -15,15 +15,19 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{Context, release, webhooks};
+use crate::notice::Notice;
 
 /// Creates and updates the definitions of the package in force, and waits until they are established. It can be dropped at
 /// any point.
 pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
     let package = context.instance.current()?;
     let files = Arc::clone(&package.package);
-    let mut definitions = tokio::task::spawn_blocking(move || read(&files))
+    let (mut definitions, warnings) = tokio::task::spawn_blocking(move || read(&files))
         .await
         .map_err(|error| Failure::new("InternalError", format!("reading crds/: {error}")))??;
+    for warning in warnings {
+        context.notice(Notice::Progress { text: format!("warning: {warning}") });
+    }
     let conversions = webhooks::Conversions::prepare(context, &package, &mut definitions)?;
     if !definitions.is_empty() {
         let input = PlanInput {
@@ -56,10 +60,14 @@ pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Without templates, a rendering only reads `crds/`.
-fn read(package: &Package) -> Result<Vec<Rendered>, Failure> {
-    let files = release::files_of(package, "crds/");
-    let rendered = template::render(&template::Input::first(&files, &package.manifest.name, ""))
-        .map_err(|error| release::template_failure(package, &error))?;
-    Ok(rendered.crds.into_iter().map(|it| Rendered { object: it.object, source: it.source }).collect())
+/// Without templates, a rendering only reads `crds/`. Returns the CRDs and warnings about them.
+fn read(package: &Package) -> Result<(Vec<Rendered>, Vec<String>), Failure> {
+    let files = super::render::files_of(package, "crds/");
+    let mut rendered = template::render(&template::Input::first(&files, &package.manifest.name, ""))
+        .map_err(|error| super::render::template_failure(package, &error))?;
+    super::render::prune_crds(&mut rendered);
+    Ok((
+        rendered.crds.into_iter().map(|it| Rendered { object: it.object, source: it.source }).collect(),
+        rendered.warnings,
+    ))
 }

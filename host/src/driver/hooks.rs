@@ -248,6 +248,14 @@ pub(super) async fn check(
 ) -> Result<Operation, Failure> {
     let scope = match context.services.cluster.resolve(&operation.target.gvk).await {
         Ok(resource) => resource.scope,
+        // The scope is unknown, so a permission for either will do.
+        Err(barbless_cluster::Error::KindNotServed { .. }) if operation.tolerates_missing_object() => {
+            let request = Request::Operate { operation, scope: Scope::Cluster };
+            match grant::allows(&context.instance.id, &package.grant, request).into_result() {
+                Ok(()) => Scope::Cluster,
+                Err(_) => Scope::Namespaced,
+            }
+        }
         // A kind that the cluster does not serve is refused by its name, after the grant had its say.
         Err(error) => {
             let request = Request::Operate { operation, scope: Scope::Namespaced };
@@ -255,9 +263,7 @@ pub(super) async fn check(
             return Err(Failure::new(error.reason(), format!("{operation}: {}", error.chain())));
         }
     };
-    grant::allows(&context.instance.id, &package.grant, Request::Operate { operation, scope })
-        .into_result()
-        .map_err(denied)?;
+    super::permissions::check_operation(context, &package.grant, operation, scope)?;
     Ok(match scope {
         Scope::Namespaced => in_namespace(operation.clone(), context.instance.id.namespace()),
         Scope::Cluster => operation.clone(),

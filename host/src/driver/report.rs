@@ -81,7 +81,11 @@ async fn newest(
 }
 
 fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationStatus {
-    let mut shown = barbless_cluster::ApplicationStatus::from(status);
+    let mut status = status.clone();
+    if let Ok(current) = context.instance.current() {
+        status.conditions.extend(barbless_domain::deckhouse::ignored::conditions(&current.package));
+    }
+    let mut shown = barbless_cluster::ApplicationStatus::from(&status);
     if let Some((settings, endpoints)) =
         context.instance.data().published.clone().filter(|_| status.current_version.is_some())
     {

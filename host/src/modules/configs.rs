@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use barbless_cluster::crd::ModuleConfigSpec;
+use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, ModuleConfigSpec};
 use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
 use barbless_domain::converge::{ModuleId, Wish};
 use barbless_domain::event::{Desired, Failure, RefusedRequest};
@@ -30,6 +30,8 @@ struct Config {
     generation: i64,
     /// Nothing if the definition in the cluster has let something through that cannot be read.
     spec: Option<ModuleConfigSpec>,
+    /// Fields of `spec` that are set and have no effect.
+    ignored: Vec<&'static str>,
 }
 
 impl Config {
@@ -38,6 +40,7 @@ impl Config {
             uid: object["metadata"]["uid"].clone(),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
             spec: ModuleConfigSpec::deserialize(&object["spec"]).ok(),
+            ignored: IGNORED_MODULE_CONFIG_FIELDS.into_iter().filter(|it| !object["spec"][it].is_null()).collect(),
         }
     }
 }
@@ -136,7 +139,9 @@ async fn report(shared: &Shared, name: &str, Judged { config, verdict }: &Judged
     if let Err(failure) = verdict {
         tracing::warn!(name, error.code = failure.reason, "a ModuleConfig is refused");
     }
-    let written = shared.services.cluster.report_module_config(name, config.generation, verdict).await;
+    let notes: Vec<_> = config.ignored.iter().map(|field| format!("spec.{field} has no effect")).collect();
+    let written =
+        shared.services.cluster.report_module_config_with(name, config.generation, verdict, &notes.join("; ")).await;
     if let Err(error) = &written {
         tracing::warn!(name, error = error.chain(), "the status of a ModuleConfig is not written yet");
     }

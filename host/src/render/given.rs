@@ -91,5 +91,7 @@ fn text_of(path: &Path) -> Result<String, Report> {
     } else {
         bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(place.clone()))?
     };
-    String::from_utf8(bytes).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
+    barbless_yaml::decode(&bytes)
+        .map(String::from)
+        .map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
 }

@@ -264,14 +264,16 @@ async fn status_and_scale_are_changed_on_their_own() {
 }
 
 #[tokio::test]
-async fn an_unserved_kind_is_named() {
+async fn deleting_an_unserved_kind_succeeds_unless_another_version_is_served() {
     let (_devcluster, cluster) = start(false).await;
     let mut operation = operation(Action::Delete { propagation: Propagation::Background });
     operation.target = reference("example.org/v1", "Widget", "", "w");
+    assert_eq!(perform(&cluster, &operation).await, OperationResult::Unchanged);
+    operation.target = reference("apps/v1beta1", "Deployment", "", "w");
     let result = perform(&cluster, &operation).await;
     let OperationResult::Failed { reason, message } = result else { panic!("done: {result:?}") };
     assert_eq!(
         (reason.as_str(), message.as_str()),
-        ("KindNotServed", "the cluster does not serve example.org/v1 Widget")
+        ("KindNotServed", "the cluster does not serve apps/v1beta1 Deployment")
     );
 }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::{VersionId, items};
 use crate::event::Failure;
 use crate::limits::PUBLISHED_BYTES;
+use crate::package::chart::CHART;
 use crate::package::document::Document;
 use crate::package::{MANIFEST, Package, PackageSource, PackageType, SETTINGS_SCHEMA};
 
@@ -30,6 +31,10 @@ pub fn describe(package: &Package, changelog: Option<&[u8]>) -> Result<Value, Fa
         metadata["changelog"][key] = items(&changelog[key]).filter_map(Value::as_str).collect();
     }
     let mut schemas = json!({});
+    if package.uses_helm_values() {
+        // `values.schema.json` is about the merged values, not about the settings alone.
+        schemas["settingsSchema"] = json!({"type": "object", "additionalProperties": true});
+    }
     for (key, schema) in [("settingsSchema", &package.settings_schema), ("valuesSchema", &package.values_schema)] {
         if let Some(schema) = schema {
             schemas[key] = schema.document().clone();
@@ -69,25 +74,37 @@ pub fn outline(id: &VersionId, status: &Value) -> Option<Package> {
 /// # Errors
 /// `BundleMismatch`.
 pub fn confirm(id: &VersionId, source: &PackageSource) -> Result<(), Failure> {
-    match declared(id.repository(), source.get(MANIFEST)) {
+    match identify(id.repository(), source) {
         Some(found) if found != *id => {
-            let message = format!("its {MANIFEST} is that of {} v{}", found.package(), found.version());
+            let file = if source.is_chart() { CHART } else { MANIFEST };
+            let message = format!("its {file} is that of {} v{}", found.package(), found.version());
             Err(Failure::new("BundleMismatch", message).hint("publish the bundle under its own name and version"))
         }
         _ => Ok(()),
     }
 }
 
+/// The name and version of a package or chart.
+#[must_use]
+pub fn identify(repository: &str, source: &PackageSource) -> Option<VersionId> {
+    if !source.is_chart() {
+        return declared(repository, source.get(MANIFEST));
+    }
+    let manifest = source.manifest().ok()?;
+    VersionId::new(Some(repository), &manifest.name, &manifest.version.to_string()).ok()
+}
+
 /// The name and version that a manifest has, whatever else is wrong with it.
 #[must_use]
 pub fn declared(repository: &str, manifest: Option<&[u8]>) -> Option<VersionId> {
     let manifest = document(manifest);
-    VersionId::new(Some(repository), manifest["name"].as_str()?, manifest["version"].as_str()?).ok()
+    let version = crate::package::Manifest::version_text(manifest["version"].as_str()?);
+    VersionId::new(Some(repository), manifest["name"].as_str()?, version).ok()
 }
 
 fn document(bytes: Option<&[u8]>) -> Value {
-    let text = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
-    text.and_then(|text| Document::parse("", text).ok()).map(|document| document.value).unwrap_or_default()
+    let text = bytes.and_then(|bytes| barbless_yaml::decode(bytes).ok());
+    text.and_then(|text| Document::parse("", &text).ok()).map(|document| document.value).unwrap_or_default()
 }
 
 /// Removes private extensions. Only keywords go: a property or a default may be called `x-…` too.

@@ -132,7 +132,7 @@ impl Access {
             credentials = Credentials::from_docker_config(&config, &access.host)?;
         }
         Ok(Self {
-            plain_http: registry["scheme"] == "HTTP",
+            plain_http: text(registry, "/scheme").eq_ignore_ascii_case("http"),
             ca: text(registry, "/ca").to_owned(),
             credentials,
             ..access
@@ -207,7 +207,7 @@ pub fn package_root(package: &crate::package::Package, registry: Option<Value>) 
     json!({"Name": manifest.name, "Version": manifest.version.to_string(), "Images": images, "Registry": registry})
 }
 
-fn camel_case(name: &str) -> String {
+pub(crate) fn camel_case(name: &str) -> String {
     let mut words = name.split(['-', '_']);
     let mut joined = words.next().unwrap_or_default().to_owned();
     for mut letters in words.map(str::chars) {

@@ -75,6 +75,10 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
             );
         }
     }
+    if let Some(other) = other_owner(application, object) {
+        let why = format!("the object belongs to application '{other}'");
+        return refuse("ForeignObject", operation, why, "use an object of this application");
+    }
     if passes_for_record(&operation.target, object) {
         return refuse(
             "HostObject",
@@ -116,7 +120,20 @@ pub(crate) fn has_host_label(object: &Value) -> bool {
 /// Whether the `spec` of an object of a module names a release record. Every module may run Pods beside the records of all
 /// modules, and a Pod reads what it mounts.
 pub(super) fn refers_to_record(application: &ApplicationId, object: &Value) -> bool {
-    application.is_module() && !records_named_in(&object["spec"]).is_empty()
+    (application.is_module() || is_in_other_namespace(application, object))
+        && !records_named_in(&object["spec"]).is_empty()
+}
+
+pub(super) fn is_in_other_namespace(application: &ApplicationId, object: &Value) -> bool {
+    object["metadata"]["namespace"].as_str().is_some_and(|it| !it.is_empty() && it != application.namespace())
+}
+
+/// The other application that an object's annotation names. The instance label does not tell apart applications of the
+/// same name in different namespaces.
+#[must_use]
+pub fn other_owner<'a>(application: &ApplicationId, object: &'a Value) -> Option<&'a str> {
+    let owner = object["metadata"]["annotations"][crate::release::APPLICATION_ANNOTATION].as_str();
+    owner.filter(|id| *id != application.to_string())
 }
 
 pub(super) fn records_named_in(value: &Value) -> BTreeSet<&str> {
@@ -478,7 +495,10 @@ fn finalizers(operation: &Operation, before: Option<&Map<String, Value>>, after:
     }
 }
 
+/// Other subdomains of `deckhouse.io` belong to the controllers of modules.
 fn is_host_finalizer(domain: &str) -> bool {
     let domain = domain.to_ascii_lowercase();
-    domain == "deckhouse.io" || domain.ends_with(".deckhouse.io") || domain.contains("barbless")
+    let kind = domain.strip_suffix(".deckhouse.io");
+    matches!(kind, Some("application" | "applicationpackageversion" | "packagerepository"))
+        || super::kinds::is_host_domain(&domain)
 }

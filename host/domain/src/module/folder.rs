@@ -6,11 +6,13 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{Module, values_key};
+use crate::deckhouse::ignored::{ENABLED_SCRIPT, manifest_document};
 use crate::identity::{ApplicationId, dns_label};
+use crate::package::chart::CHART;
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader};
-use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageType, Problem};
-use crate::requirement::Requirements;
+use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageType, Problem, STATIC_VALUES};
+use crate::requirement::{ModuleGroup, ModuleRequirement, Requirements};
 
 /// The folder of the global hooks.
 pub const GLOBAL_HOOKS: &str = "global-hooks";
@@ -67,6 +69,7 @@ impl Folder {
             let entries = || edition.into_iter().chain([ANY_EDITION]).filter_map(|name| manifest.editions.get(name));
             let bundles = entries().map(|entry| &entry.enabled_in_bundles).find(|bundles| !bundles.is_empty());
             let listed = bundles.into_iter().flatten().any(|name| name.eq_ignore_ascii_case(bundle));
+            let own = own_switch(&path, &package).map_err(|problem| problems.push(problem)).unwrap_or_default();
             let module = Module {
                 name: manifest.name.clone(),
                 version: manifest.version.clone(),
@@ -74,11 +77,22 @@ impl Folder {
                 critical: manifest.critical.unwrap_or_default(),
                 requirements: manifest.requirements.clone(),
                 available: entries().next().map_or(manifest.editions.is_empty(), |entry| entry.available),
-                in_bundle: switches.get(&key).copied().unwrap_or(listed),
+                in_bundle: own.or(switches.get(&key).copied()).unwrap_or(listed),
                 has_crds: package.source.below("crds/").next().is_some(),
             };
+            // Ignoring the script would install the module where nobody asked for it, and leaving the module out would
+            // uninstall it.
+            if module.in_bundle && module.available && package.source.get(ENABLED_SCRIPT).is_some() {
+                let file = format!("{path}/{ENABLED_SCRIPT}");
+                let problem = Problem::new("EnabledScript", &file, "", "is never run: only WebAssembly components are");
+                problems.push(problem.hint(format!(
+                    "set `{key}Enabled: false` and enable the module with a ModuleConfig, or replace the script with \
+                     #[check_enabled] (docs/writing-modules.md)"
+                )));
+            }
             modules.push((module, Arc::new(package)));
         }
+        exclude_within_groups(&mut modules);
         modules.sort_by_key(|(module, _)| (module.weight, module.name.clone()));
         match global {
             Some(global) if problems.is_empty() => Ok(Self { global: Arc::new(global), modules }),
@@ -93,12 +107,50 @@ pub fn switch_files(bundle: &str) -> [String; 2] {
     [format!("{MODULES}/values.yaml"), format!("{MODULES}/values-{}.yaml", bundle.to_lowercase())]
 }
 
-/// The files of a module with a manifest: without one of its own it is named after its folder.
+/// The files of a module with a manifest: without one of its own it is named after its folder. A `module.yaml` without
+/// `name` gets that of the chart, or else of the folder.
 #[must_use]
 pub fn with_manifest(folder: &str, source: PackageSource) -> PackageSource {
-    match source.manifest_file() {
-        Some(_) => source,
-        None => source.with(MODULE_MANIFEST, &json!({"name": split(folder).1}).to_string()),
+    if source.manifest_file().is_none() {
+        return source.with(MODULE_MANIFEST, &json!({"name": split(folder).1}).to_string());
+    }
+    let is_unnamed = |it: &Document| {
+        it.file == MODULE_MANIFEST && (it.value.is_object() || it.value.is_null()) && it.value.get("name").is_none()
+    };
+    let Some(mut manifest) = manifest_document(&source).filter(is_unnamed).map(|it| it.value) else { return source };
+    let text = |file| source.text(file).and_then(Result::ok).unwrap_or_default();
+    let chart = Document::parse_lenient(CHART, &text(CHART)).map(|it| it.value).unwrap_or_default();
+    manifest["name"] = chart["name"].as_str().unwrap_or(split(folder).1).into();
+    // Appending keeps the line numbers in errors, but works only for a block mapping.
+    let appended = format!("{}\nname: {}\n", text(MODULE_MANIFEST), manifest["name"]);
+    let is_same = Document::parse(MODULE_MANIFEST, &appended).is_ok_and(|it| it.value == manifest);
+    source.with(MODULE_MANIFEST, &if is_same { appended } else { manifest.to_string() })
+}
+
+/// `<camelCaseName>Enabled` in the module's own `values.yaml`, unless a schema declares it as an ordinary value.
+fn own_switch(path: &str, package: &Package) -> Result<Option<bool>, Problem> {
+    let key = values_key(&package.manifest.name) + "Enabled";
+    let mut schemas = package.settings_schema.iter().chain(&package.values_schema);
+    let is_declared = schemas.any(|schema| schema.properties().contains(&key));
+    let Some(value) = package.static_values.get(&key).filter(|it| !is_declared && !it.is_null()) else {
+        return Ok(None);
+    };
+    let switch = value.as_bool().or_else(|| value.as_str()?.parse().ok());
+    let file = format!("{path}/{STATIC_VALUES}");
+    switch.map(Some).ok_or_else(|| Problem::new("BadType", &file, &join("", &key), "must be true or false"))
+}
+
+/// Turns each `exclusiveGroup` into `noneOf` requirements among its members.
+fn exclude_within_groups(modules: &mut [(Module, Arc<Package>)]) {
+    let group_of =
+        |package: &Package| Some(manifest_document(&package.source)?.value["exclusiveGroup"].as_str()?.to_owned());
+    let groups: BTreeMap<_, _> =
+        modules.iter().filter_map(|(it, package)| Some((it.name.clone(), group_of(package)?))).collect();
+    for (module, _) in modules {
+        let Some(group) = groups.get(&module.name) else { continue };
+        let others = groups.iter().filter(|(name, it)| *it == group && **name != module.name);
+        let modules = others.map(|(name, _)| ModuleRequirement { name: name.clone(), constraint: None }).collect();
+        module.requirements.modules.none_of.push(ModuleGroup { name: group.clone(), description: None, modules });
     }
 }
 
@@ -146,13 +198,6 @@ fn global(source: PackageSource) -> Result<Package, Vec<Problem>> {
 }
 
 fn package(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> {
-    // Overlooking it would install a module where it is not meant to be.
-    if source.get("enabled").is_some() {
-        let problem = Problem::new("EnabledScript", "enabled", "", "is never run: only WebAssembly components are");
-        return Err(vec![
-            problem.hint("write it as #[check_enabled] (docs/writing-modules.md), and remove the script"),
-        ]);
-    }
     let package = Package::load(with_manifest(folder, source))?;
     match package.expect_type(PackageType::Module) {
         Ok(()) => Ok(package),
@@ -173,7 +218,7 @@ fn switches(files: &PackageSource, bundle: &str, problems: &mut Vec<Problem>) ->
     let mut switches = BTreeMap::new();
     for file in switch_files(bundle) {
         let Some(text) = files.text(&file) else { continue };
-        let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(&file, text));
+        let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse_lenient(&file, &text));
         let document = document.map_err(|more| problems.extend(more)).ok();
         let Some(document) = document.filter(|document| !document.value.is_null()) else { continue };
         let mut reader = Reader::new(&document);

@@ -87,9 +87,17 @@ impl Manifest {
     /// # Errors
     /// Malformed YAML or duplicate keys; otherwise all problems.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
-        let document = Document::parse(file, text)?;
-        let mut reader = Reader { document: &document, problems: Vec::new() };
-        let manifest = if file == MODULE_MANIFEST { reader.module() } else { reader.manifest() };
+        Self::of_document(&Document::parse(file, text)?)
+    }
+
+    /// The semantic version that `version` stands for. Deckhouse's scaffolds have `dev` until they are built.
+    pub(crate) fn version_text(written: &str) -> &str {
+        if written == "dev" { "0.0.0-dev" } else { written.strip_prefix('v').unwrap_or(written) }
+    }
+
+    pub(super) fn of_document(document: &Document) -> Result<Self, Vec<Problem>> {
+        let mut reader = Reader { document, problems: Vec::new() };
+        let manifest = if document.file == MODULE_MANIFEST { reader.module() } else { reader.manifest() };
         let Reader { mut problems, .. } = reader;
         problems.sort_by_key(|problem| (problem.line, problem.column));
         match manifest {
@@ -124,7 +132,7 @@ impl<'a> Reader<'a> {
     }
 
     fn manifest(&mut self) -> Option<Manifest> {
-        const KNOWN: [&str; 14] = [
+        const KNOWN: [&str; 16] = [
             "apiVersion",
             "type",
             "name",
@@ -136,8 +144,10 @@ impl<'a> Reader<'a> {
             "licensing",
             "disable",
             "permissions",
+            "releaseName",
             "weight",
             "critical",
+            "exclusiveGroup",
             "versionCompatibilityRules",
         ];
         let root = self.root(&KNOWN)?;
@@ -146,20 +156,18 @@ impl<'a> Reader<'a> {
         {
             self.report("BadValue", &node.pointer, "must be 'v1'", None);
         }
+        if let Some(node) = self.member(&root, "releaseName")
+            && self.text(&node).is_some_and(|naming| naming != "instance")
+        {
+            let hint = "without the key, .Release.Name of a package is <namespace>.<name>";
+            self.report("BadValue", &node.pointer, "must be 'instance'", Some(hint.to_owned()));
+        }
         let package_type = self.required(&root, "type").and_then(|node| self.package_type(&node));
         let name = self.required(&root, "name").and_then(|node| self.name(&node));
         let version = self.required(&root, "version").and_then(|node| self.version(&node));
-        let stage = self.required(&root, "stage").and_then(|node| self.text(&node));
+        let stage = self.member(&root, "stage").and_then(|node| self.text(&node));
         let category = self.member(&root, "category").and_then(|node| self.text(&node));
-        let descriptions = self.required(&root, "descriptions").map(|node| {
-            let before = self.problems.len();
-            let descriptions = self.messages(&node);
-            if descriptions.is_empty() && self.problems.len() == before {
-                let hint = Some("give a text in at least one language: en, ru".to_owned());
-                self.report("MissingKey", &node.pointer, "has no text", hint);
-            }
-            descriptions
-        });
+        let descriptions = self.member(&root, "descriptions").map(|node| self.messages(&node)).unwrap_or_default();
         let requirements = self.member(&root, "requirements").map(|node| self.requirements(&node)).unwrap_or_default();
         let editions = self.member(&root, "licensing").map(|node| self.editions(&node)).unwrap_or_default();
         let disable = self.member(&root, "disable").map(|node| self.disable(&node)).unwrap_or_default();
@@ -169,8 +177,11 @@ impl<'a> Reader<'a> {
         }
         let weight = self.member(&root, "weight").and_then(|node| self.weight(&node));
         let critical = self.member(&root, "critical").and_then(|node| self.flag(&node));
+        if let Some(node) = self.member(&root, "exclusiveGroup") {
+            self.text(&node);
+        }
         if package_type == Some(PackageType::Application) {
-            for key in ["weight", "critical"] {
+            for key in ["weight", "critical", "exclusiveGroup"] {
                 if root.value.get(key).is_some() {
                     let hint = Some("remove it: applications are not ordered".to_owned());
                     self.report("BadValue", &join("", key), "is only for packages of type Module", hint);
@@ -181,9 +192,9 @@ impl<'a> Reader<'a> {
             package_type: package_type?,
             name: name?,
             version: version?,
-            stage: stage?,
+            stage: stage.unwrap_or_else(|| "Unspecified".to_owned()),
             category,
-            descriptions: descriptions?,
+            descriptions,
             requirements,
             editions,
             disable,
@@ -224,7 +235,7 @@ impl<'a> Reader<'a> {
 
     fn version(&mut self, node: &At<'a>) -> Option<Version> {
         let text = self.text(node)?;
-        match Version::parse(text.strip_prefix('v').unwrap_or(&text)) {
+        match Version::parse(Manifest::version_text(&text)) {
             Ok(version) => Some(version),
             Err(_) => {
                 let hint = match parse_version(&text) {
@@ -303,7 +314,7 @@ impl<'a> Reader<'a> {
     }
 
     fn requirements(&mut self, node: &At<'a>) -> Requirements {
-        if !self.object(node, &["kubernetes", "deckhouse", "modules"]) {
+        if !self.object(node, &["kubernetes", "deckhouse", "modules", "bootstrapped"]) {
             return Requirements::default();
         }
         let kubernetes = self.member(node, "kubernetes").and_then(|member| self.platform(&member, "kubernetes"));

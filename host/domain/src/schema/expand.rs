@@ -54,7 +54,9 @@ const PLAIN: [&str; 31] = [
     "discriminator",
     "$ref",
 ];
-/// Places for definitions, allowed at the root only and dropped after expansion.
+/// Keywords that are dropped: the dialect is fixed, and references never leave the file.
+const METADATA: [&str; 4] = ["$schema", "$id", "id", "$comment"];
+/// Places for definitions, dropped after expansion.
 const DEFINITIONS: [&str; 3] = ["definitions", "$defs", "components"];
 
 /// Replaces local references and checks that all keywords are known.
@@ -140,8 +142,8 @@ impl Expander<'_> {
         for (key, value) in object {
             push(pointer, key);
             let name = key.as_str();
-            if name == "$ref" || (depth == 0 && DEFINITIONS.contains(&name)) {
-                // Done above, or only there to be referred to.
+            if name == "$ref" || DEFINITIONS.contains(&name) || (METADATA.contains(&name) && value.is_string()) {
+                // Expanded above, or no part of validation.
             } else if name == "additionalProperties" && value.is_boolean() {
                 expanded.insert(key.clone(), value.clone());
             } else if ONE.contains(&name) {

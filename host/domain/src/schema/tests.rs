@@ -625,3 +625,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn defaults_are_filled_below_pattern_properties() {
+    let schema = schema(
+        "$schema: http://json-schema.org/schema#\ntype: object\n\
+         patternProperties: {'^web-': {required: [port], properties: {port: {default: 80}}}}\n\
+         additionalProperties: {properties: {other: {default: true}}}",
+    );
+    let mut value = json!({"web-a": {}, "web-b": {"port": 1}, "db": {}});
+    schema.fill_defaults("values", &mut value).unwrap();
+    assert_eq!(value, json!({"web-a": {"port": 80}, "web-b": {"port": 1}, "db": {"other": true}}));
+    assert_eq!(schema.validate("values", &value, None), Ok(()));
+}

@@ -98,3 +98,40 @@ fn the_catalogue_publishes_no_module() {
     let package = Package::load(PackageSource::new().with(MANIFEST, PACKAGE)).unwrap();
     assert_eq!(crate::catalogue::metadata::describe(&package, None).unwrap_err().reason, "WrongPackageType");
 }
+
+fn load(written: &[(&str, &str)]) -> Result<Vec<Module>, String> {
+    let folder = Folder::load(files(written), "Default", None).map_err(|problems| problems[0].reason.clone())?;
+    Ok(folder.modules.into_iter().map(|(module, _)| module).collect())
+}
+
+#[test]
+fn the_flag_in_a_modules_own_values_wins_unless_it_is_a_setting() {
+    let (on, off) = (("modules/values.yaml", "aEnabled: true"), ("modules/a/values.yaml", "aEnabled: false"));
+    assert!(!load(&[on, off]).unwrap()[0].in_bundle);
+    assert!(load(&[("modules/a/values.yaml", "aEnabled: true")]).unwrap()[0].in_bundle);
+    assert!(load(&[on, off, ("modules/a/openapi/settings.yaml", "properties: {aEnabled: {}}")]).unwrap()[0].in_bundle);
+    assert_eq!(load(&[("modules/a/values.yaml", "aEnabled: 3")]).unwrap_err(), "BadType");
+}
+
+#[test]
+fn an_enabled_script_is_refused_only_in_the_bundle() {
+    let script = ("modules/a/enabled", "#!/bin/sh");
+    assert!(!load(&[script]).unwrap()[0].in_bundle);
+    assert_eq!(load(&[script, ("modules/values.yaml", "aEnabled: true")]).unwrap_err(), "EnabledScript");
+}
+
+#[test]
+fn unnamed_modules_of_an_exclusive_group_exclude_each_other() {
+    let modules = load(&[
+        ("modules/10-a/module.yaml", "exclusiveGroup: cni"),
+        ("modules/checkout/module.yaml", "{exclusiveGroup: cni}"),
+        ("modules/checkout/Chart.yaml", "name: b"),
+        ("modules/c/module.yaml", "exclusiveGroup: dns"),
+    ])
+    .unwrap();
+    let excluded = modules.iter().flat_map(|module| {
+        let others = module.requirements.modules.none_of.iter().flat_map(|group| &group.modules);
+        others.map(|other| (module.name.as_str(), other.name.as_str()))
+    });
+    assert_eq!(Vec::from_iter(excluded), [("a", "b"), ("b", "a")]);
+}

@@ -5,7 +5,7 @@ use semver::Version;
 use super::{Manifest, PackageType};
 use crate::package::reader::Reader;
 
-const KNOWN: [&str; 14] = [
+const KNOWN: [&str; 16] = [
     "name",
     "version",
     "weight",
@@ -20,6 +20,8 @@ const KNOWN: [&str; 14] = [
     "accessibility",
     "disable",
     "permissions",
+    "exclusiveGroup",
+    "update",
 ];
 
 impl Reader<'_> {
@@ -31,6 +33,9 @@ impl Reader<'_> {
         }
         for node in ["subsystems", "tags"].map(|key| self.member(&root, key)).iter().flatten() {
             self.texts(node);
+        }
+        if let Some(node) = self.member(&root, "exclusiveGroup") {
+            self.text(&node);
         }
         let mut descriptions = self.member(&root, "descriptions").map(|node| self.messages(&node)).unwrap_or_default();
         if let Some(text) = self.member(&root, "description").and_then(|node| self.text(&node)) {

@@ -1,0 +1,123 @@
+//! Parts of a package that Deckhouse acts on and Barbless does not: native hooks, scripts and some manifest fields.
+
+use std::collections::BTreeSet;
+
+use crate::identity::ApplicationId;
+use crate::package::document::Document;
+use crate::package::{Package, PackageSource, PackageType};
+use crate::status::StatusCondition;
+
+/// Lists the hooks left out of a bundle, one per line, so that their names survive `package build` and `package pull`.
+pub const IGNORED_HOOKS: &str = "hooks/IGNORED";
+/// Leading bytes of a file that [`HookScan::add`] needs.
+pub const MAGIC_BYTES: u64 = 4;
+/// The script with which addon-operator decides whether a module runs.
+pub(crate) const ENABLED_SCRIPT: &str = "enabled";
+/// Names in one message, and characters of each.
+const SHOWN: (usize, usize) = (30, 120);
+
+/// Finds hooks among the files that are left out of a bundle.
+#[derive(Debug, Default)]
+pub struct HookScan {
+    hooks: BTreeSet<String>,
+    crates: BTreeSet<String>,
+}
+
+impl HookScan {
+    /// Looks at one file, given its path in the package and at least its first [`MAGIC_BYTES`].
+    pub fn add(&mut self, path: &str, head: &[u8]) {
+        // Some modules build their hooks like an image.
+        if path == "images/hooks/go.mod" {
+            self.hooks.insert("images/hooks/".to_owned());
+        }
+        let Some(inner) = path.strip_prefix("hooks/").filter(|it| !it.ends_with(".wasm")) else { return };
+        match inner.split_once('/') {
+            Some((folder, "Cargo.toml")) => self.crates.insert(folder.to_owned()),
+            // The Go sources in a folder make one program.
+            Some((folder, _)) if is_hook(inner, head) && inner.ends_with(".go") => {
+                self.hooks.insert(format!("hooks/{folder}/"))
+            }
+            _ => is_hook(inner, head) && self.hooks.insert(path.replace(char::is_control, "?")),
+        };
+    }
+
+    /// Adds the hooks to [`IGNORED_HOOKS`]. A Rust crate, or a folder named after a component, holds that component's sources.
+    #[must_use]
+    pub fn record(mut self, source: PackageSource) -> PackageSource {
+        self.hooks.retain(|path| {
+            let folder = path.strip_prefix("hooks/").and_then(|inner| inner.split_once('/'));
+            folder.is_none_or(|(it, _)| !self.crates.contains(it) && source.get(&format!("hooks/{it}.wasm")).is_none())
+        });
+        if self.hooks.is_empty() {
+            return source;
+        }
+        self.hooks.extend(recorded(&source).map(str::to_owned));
+        source.with(IGNORED_HOOKS, &(Vec::from_iter(self.hooks).join("\n") + "\n"))
+    }
+}
+
+/// Whether a file is a program, a script or Go source. As in addon-operator, `lib` folders hold no hooks.
+fn is_hook(path: &str, head: &[u8]) -> bool {
+    const MAGIC: [&[u8]; 4] = [b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"MZ\x90\0"];
+    let is_support = path.split('/').any(|it| matches!(it, "lib" | "testdata" | "vendor" | "__init__.py"))
+        || path.ends_with("_test.go")
+        || path.ends_with("_test.py");
+    let has_extension = [".go", ".sh", ".bash", ".py", ".rb", ".pl"].iter().any(|it| path.ends_with(it));
+    !is_support && (has_extension || MAGIC.iter().any(|it| head.starts_with(it)))
+}
+
+fn recorded(source: &PackageSource) -> impl Iterator<Item = &str> {
+    let text = source.get(IGNORED_HOOKS).and_then(|bytes| str::from_utf8(bytes).ok());
+    text.unwrap_or_default().lines().filter(|line| !line.is_empty())
+}
+
+/// Paths of the hooks that will not run.
+pub fn hooks(package: &Package) -> impl Iterator<Item = &str> {
+    let is_module = package.manifest.package_type == PackageType::Module;
+    // addon-operator looks for global hooks in all of `global-hooks/`. A chart keeps its `hooks/` for `.Files`.
+    let is_global = is_module && package.manifest.name == ApplicationId::GLOBAL;
+    let files = package.source.iter().filter(move |(path, bytes)| {
+        (is_module && *path == ENABLED_SCRIPT) || ((is_global || path.starts_with("hooks/")) && is_hook(path, bytes))
+    });
+    files.map(|(path, _)| path).chain(recorded(&package.source))
+}
+
+/// The conditions `HooksIgnored` and `FieldsIgnored`, where they apply. Their messages also serve as warnings.
+#[must_use]
+pub fn conditions(package: &Package) -> Vec<StatusCondition> {
+    let condition = |kind: &str, reason: &str, message| StatusCondition {
+        kind: kind.to_owned(),
+        status: "True".to_owned(),
+        reason: reason.to_owned(),
+        message,
+    };
+    let mut conditions = Vec::new();
+    let mut hooks = hooks(package);
+    let names: Vec<String> = hooks.by_ref().take(SHOWN.0).map(|it| it.chars().take(SHOWN.1).collect()).collect();
+    if !names.is_empty() {
+        let more = if hooks.next().is_some() { " and others" } else { "" };
+        let message = format!(
+            "these hooks do not run because they are not WebAssembly components: {}{more} (see docs/deckhouse.md)",
+            names.join(", ")
+        );
+        conditions.push(condition("HooksIgnored", "NotWebAssembly", message));
+    }
+    if let Some(manifest) = manifest_document(&package.source) {
+        let fields = [
+            ("requirements.bootstrapped", &manifest.value["requirements"]["bootstrapped"]),
+            ("update", &manifest.value["update"]),
+        ];
+        let set: Vec<&str> = fields.iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| *name).collect();
+        if !set.is_empty() {
+            let message = format!("these fields of {} have no effect: {}", manifest.file, set.join(", "));
+            conditions.push(condition("FieldsIgnored", "FieldHasNoEffect", message));
+        }
+    }
+    conditions
+}
+
+/// The manifest as written, for the fields that [`crate::package::Manifest`] does not keep.
+pub(crate) fn manifest_document(source: &PackageSource) -> Option<Document> {
+    let file = source.manifest_file()?;
+    Document::parse(file, &source.text(file)?.ok()?).ok()
+}
