@@ -21,6 +21,7 @@ use tracing::Instrument as _;
 use crate::metrics::Registration;
 use crate::notice::Notice;
 
+mod adoption;
 mod bindings;
 mod definitions;
 mod health;
@@ -32,8 +33,11 @@ pub(crate) mod library;
 mod log;
 mod lookup;
 pub(crate) mod package;
+pub(crate) mod permissions;
+mod records;
 pub(crate) mod rehearsal;
 mod release;
+mod render;
 mod report;
 mod requests;
 mod seed;
@@ -41,6 +45,7 @@ mod selection;
 pub(crate) mod settings;
 pub mod shown;
 mod spans;
+pub(crate) mod survey;
 pub(crate) mod trial;
 pub(crate) mod webhooks;
 
@@ -48,7 +53,8 @@ pub(crate) use hooks::{hint_of, in_namespace};
 pub use instance::{Instance, Services};
 pub use library::Library;
 pub(crate) use package::{failure_of, with_hint};
-pub(crate) use release::{View, cluster_failure, render_package};
+pub(crate) use release::cluster_failure;
+pub(crate) use render::{View, render_package};
 pub(crate) use seed::Seed;
 use shown::Changes;
 pub use shown::State;
@@ -329,6 +335,7 @@ impl Driver {
     /// Keeps what performers of effects need to know of the object.
     async fn remember(&self, desired: &Desired) {
         self.context.instance.data().wanted = desired.settings.clone();
+        self.context.instance.data().take_over = desired.take_over;
         self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
         self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
         // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written

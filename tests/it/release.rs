@@ -8,13 +8,16 @@
 //! |---|---|
 //! | N1, N2 | nelm runs hooks of one weight at once, and deletes those that succeeded in a later stage; ours is H2 and H9 |
 
+mod adoption;
 pub(crate) mod chart;
 mod helm;
 mod hooks;
 mod host;
+mod identity;
 mod life;
 mod load;
 mod order;
+mod pitfalls;
 mod recovery;
 mod site;
 mod tap;

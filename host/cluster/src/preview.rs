@@ -11,7 +11,7 @@ use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
-    is_kept, is_permanent, why_kept,
+    is_kept, is_permanent, stale, why_kept,
 };
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
@@ -29,6 +29,8 @@ use crate::request::Target;
 
 /// Field manager of what a release applies.
 const MANAGER: &str = "barbless";
+/// Field manager of Helm.
+const HELM_MANAGER: &str = "helm";
 /// Rounds of settling conflicts: fields that are taken or left may uncover others.
 const SETTLE_ROUNDS: usize = 3;
 
@@ -185,7 +187,7 @@ impl Cluster {
             true => self.hooks_of_helm(&plan.application).await?,
             false => BTreeSet::new(),
         };
-        let look = Look { cluster: self, application: &plan.application, defined, rules, hooks_of_helm };
+        let look = Look { cluster: self, application: &plan.application, defined, rules, hooks_of_helm, take_over };
         let look = &look;
 
         let mut hooks: BTreeMap<&ObjectRef, (&HelmHook, Vec<HookEvent>)> = BTreeMap::new();
@@ -238,6 +240,8 @@ struct Look<'a> {
     rules: Vec<Rule>,
     /// Objects of hooks that become ours.
     hooks_of_helm: BTreeSet<HookIdentity>,
+    /// The fields that Helm owns become ours before the apply.
+    take_over: bool,
 }
 
 /// The live object, or why it cannot be looked at.
@@ -319,7 +323,33 @@ impl Look<'_> {
             };
             seen.after = Some(object.clone());
         }
-        self.apply(&Target { resource: &resource, object: target }, &object, seen).await
+        self.apply_without_stale_fields(&Target { resource: &resource, object: target }, object, seen).await
+    }
+
+    /// A dry run cannot follow the patch that removes [`stale`] fields, so its effect is added to the result.
+    async fn apply_without_stale_fields(
+        &self,
+        at: &Target<'_>,
+        mut object: Value,
+        seen: Foreseen,
+    ) -> Result<Foreseen, Error> {
+        let gvk = &at.object.gvk;
+        let strategy = seen.before.as_ref().and_then(|live| stale::strategy(gvk, &object, live));
+        let strategy = strategy
+            .map(|field| (field, std::mem::replace(&mut object["spec"][field], json!({"type": "RollingUpdate"}))));
+        let mut seen = self.apply(at, &object, seen).await?;
+        if let (Some(live), Some(after), Outlook::Applied) = (&seen.before, &mut seen.after, &seen.outlook) {
+            if let Some((field, wanted)) = strategy {
+                after["spec"][field] = wanted;
+            }
+            let managers: &[&str] = if self.take_over { &[MANAGER, HELM_MANAGER] } else { &[MANAGER] };
+            if let Some(Value::Object(data)) = after.get_mut("data") {
+                for key in stale::secret_keys(gvk, &object, live, managers) {
+                    data.remove(key);
+                }
+            }
+        }
+        Ok(seen)
     }
 
     /// Tries the apply, and settles what other managers have.
@@ -337,9 +367,14 @@ impl Look<'_> {
                 }
                 Err(error) => error,
             };
-            let Some(conflict) = error.field_conflict(at.object) else {
+            let Some(mut conflict) = error.field_conflict(at.object) else {
                 return self.judge(at.object, error, seen);
             };
+            conflict.fields.retain(|it| !(self.take_over && it.manager == HELM_MANAGER));
+            if conflict.fields.is_empty() {
+                force = true;
+                continue;
+            }
             let fields: Vec<&str> = conflict.fields.iter().map(|it| it.field.as_str()).collect();
             let settled = settle(at.object, &object, &fields, &self.rules);
             let open: BTreeSet<usize> = match &settled {

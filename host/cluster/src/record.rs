@@ -12,8 +12,8 @@ use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision};
 use barbless_domain::release::{
-    HelmHook, HookEvent, InventoryItem, MAINTENANCE_LABEL, Plan, ReleaseObject, ReleaseStatus, Rendered, defined_by,
-    sort_hooks,
+    HelmHook, HookEvent, InventoryItem, MAINTENANCE_LABEL, Plan, ReleaseIdentity, ReleaseObject, ReleaseStatus,
+    Rendered, defined_by, sort_hooks,
 };
 use barbless_domain::values::Patches;
 use jiff::Timestamp;
@@ -26,6 +26,7 @@ use crate::request::label;
 
 mod codec;
 mod fields;
+mod identity;
 mod manifest;
 mod store;
 mod takeover;
@@ -144,8 +145,9 @@ impl Record {
     pub fn inventory(&self) -> Vec<InventoryItem> {
         let item = |it: &ReleaseObject| {
             let item = InventoryItem::of_objects([&it.object]).pop()?;
+            let transient = item.transient || self.hooks.iter().any(|one| one.hook.deletes_after_apply(&it.target));
             // The reference knows the namespace, which the manifest of a chart seldom does.
-            Some(InventoryItem { target: it.target.clone(), ..item })
+            Some(InventoryItem { target: it.target.clone(), transient, ..item })
         };
         let out_of_reach = self.out_of_reach.iter().map(|target| InventoryItem {
             target: target.clone(),
@@ -487,6 +489,16 @@ impl Cluster {
         application: &ApplicationId,
         new: NewRevision<'_>,
     ) -> Result<Record, RecordError> {
+        self.begin_release_with(application, new, None).await
+    }
+
+    /// As [`Self::begin_release`], and stores the identity of the release.
+    pub(crate) async fn begin_release_with(
+        &self,
+        application: &ApplicationId,
+        new: NewRevision<'_>,
+        identity: Option<&ReleaseIdentity>,
+    ) -> Result<Record, RecordError> {
         let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
         if stored.is_empty() {
             stored = self.stored_in_config_maps(application).await?;
@@ -503,6 +515,9 @@ impl Cluster {
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let out_of_reach = self.out_of_reach(&new.plan.prune).await?;
         let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
+        if let Some(identity) = identity {
+            record.set_identity(identity);
+        }
         let payload = record.fitting()?;
         if payload.len() > RECORD_BYTES {
             return Err(RecordError::TooLarge { bytes: payload.len(), largest: record.largest() });

@@ -23,6 +23,7 @@ use crate::Cluster;
 use crate::error::{ConflictingField, Error, FieldConflict};
 
 mod apply;
+mod claims;
 mod deploy;
 mod executor;
 mod external;

@@ -391,6 +391,9 @@ impl App {
             self.reschedule(Cause::MaintenanceChanged, now, out);
         } else if old.resource_requests != new.resource_requests {
             self.reschedule(Cause::ResourceRequestsChanged, now, out);
+        } else if new.take_over && !old.take_over && !self.id.is_module() {
+            // The values of the Helm release now apply, so hooks have to run again.
+            self.reschedule(Cause::RetryRequested, now, out);
         } else if skips_changed
             || old.retry != new.retry
             || (self.id.is_module() && old.skip_delete_hooks != new.skip_delete_hooks)

@@ -16,6 +16,7 @@ use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::operation::Propagation;
 
 mod accept;
+pub mod adoption;
 pub mod conflict;
 mod definition;
 mod digest;
@@ -25,14 +26,18 @@ mod failures;
 mod graph;
 mod helm;
 pub mod history;
+mod identity;
+mod names;
 mod order;
 mod output;
 mod removal;
+pub mod stale;
 mod status;
 #[cfg(test)]
 mod tests;
 pub mod tracking;
 mod unchanged;
+mod workload;
 
 pub use accept::belongs_to_host;
 pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
@@ -45,6 +50,8 @@ pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort_hooks};
+pub use identity::ReleaseIdentity;
+pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
 pub use output::{OUTPUT_LINES, Speaker, last_words, shows_output_of_failure, speakers};
 pub use removal::{RemovalInput, is_permanent, plan_removal, plan_test, why_kept};
@@ -262,7 +269,11 @@ impl Plan {
     /// The inventory that the plan leaves in the cluster.
     #[must_use]
     pub fn inventory(&self) -> Vec<InventoryItem> {
-        InventoryItem::of_objects(self.objects.iter().map(|it| &it.object))
+        let mut inventory = InventoryItem::of_objects(self.objects.iter().map(|it| &it.object));
+        for item in &mut inventory {
+            item.transient |= self.hooks.values().flatten().any(|hook| hook.deletes_after_apply(&item.target));
+        }
+        inventory
     }
 
     /// A hook by its place in a step.
@@ -275,7 +286,7 @@ impl Plan {
     #[must_use]
     pub fn all_hooks(&self) -> Vec<&HelmHook> {
         let mut seen = BTreeSet::new();
-        self.hooks.values().flatten().filter(|hook| seen.insert(&hook.target)).collect()
+        self.hooks.values().flatten().filter(|hook| seen.insert(hook.key())).collect()
     }
 
     /// The hooks that this operation runs, in order.
@@ -357,20 +368,32 @@ impl fmt::Display for Refused {
 ///
 /// # Errors
 /// [`Refused`] with all problems: objects without apiVersion, kind or a proper name, objects that belong to the host,
-/// foreign namespaces, duplicates, unknown kinds, cluster-scoped objects that are not allowed, annotations that cannot be
+/// foreign namespaces, a CRD in both `crds/` and a template, unknown kinds, cluster-scoped objects that are not allowed, annotations that cannot be
 /// read, dependencies in a circle, and too many objects.
 pub fn plan(
-    mut input: PlanInput<'_>,
+    input: PlanInput<'_>,
     scope_of: impl Fn(&Gvk) -> Option<Scope>,
     cluster_allowed: impl Fn(&ObjectRef) -> bool,
 ) -> Result<Plan, Refused> {
+    plan_across_namespaces(input, scope_of, |target| target.namespace.is_empty() && cluster_allowed(target))
+}
+
+/// As [`plan`], but `outside_allowed` also decides about an application's objects in other namespaces.
+///
+/// # Errors
+/// As [`plan`].
+pub fn plan_across_namespaces(
+    mut input: PlanInput<'_>,
+    scope_of: impl Fn(&Gvk) -> Option<Scope>,
+    outside_allowed: impl Fn(&ObjectRef) -> bool,
+) -> Result<Plan, Refused> {
     let action = input.action;
-    let accepted = accept::accept(&mut input, &scope_of, &cluster_allowed)?;
+    let accepted = accept::accept(&mut input, &scope_of, &outside_allowed)?;
     let (mut objects, defined, hooks) = (accepted.objects, accepted.defined, accepted.hooks);
     let manifests =
         objects.iter().map(|(object, _)| &object.object).chain(accepted.definitions.iter().map(|it| &it.object));
     let mut seen = BTreeSet::new();
-    let every_hook = hooks.values().flatten().filter(|hook| seen.insert(&hook.target)).map(|hook| &hook.object);
+    let every_hook = hooks.values().flatten().filter(|hook| seen.insert(hook.key())).map(|hook| &hook.object);
     let digest = digest(manifests.chain(every_hook));
 
     objects.retain(|(_, directives)| directives.is_deployed(action, Phase::Main));

@@ -22,6 +22,8 @@ pub const RETRY: &str = "packages.deckhouse.io/retry";
 pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
 /// `true`: objects that somebody else owns are taken over.
 pub const TAKE_OVER: &str = "packages.deckhouse.io/take-over";
+/// `true`: a take-over may delete or recreate objects, restart Pods and replace Secret data.
+pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow-changes";
 /// What is to be done about fields that other managers have.
 pub const FIELD_CONFLICTS: &str = "packages.deckhouse.io/field-conflicts";
 
@@ -60,6 +62,11 @@ impl Requests {
         };
         let skip_delete_hooks = yes(SKIP_DELETE_HOOKS);
         let take_over = yes(TAKE_OVER);
+        let mut retry = text(RETRY).unwrap_or_default().to_owned();
+        if yes(TAKE_OVER_ALLOW_CHANGES) {
+            // Setting it retries a blocked take-over at once.
+            retry.push_str(TAKE_OVER_ALLOW_CHANGES);
+        }
         let rollback_to = text(ROLLBACK_TO).and_then(|value| {
             // A sign or a space is no number of Helm's.
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
@@ -91,7 +98,7 @@ impl Requests {
         Self {
             skip_delete_hooks,
             skip_hooks: skip_hooks.into_iter().collect(),
-            retry: text(RETRY).unwrap_or_default().to_owned(),
+            retry,
             rollback_to,
             take_over,
             field_conflicts: field_conflicts.unwrap_or_default().to_owned(),

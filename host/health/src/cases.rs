@@ -31,7 +31,7 @@ pub fn cases(text: &str) -> Result<Vec<Case>, String> {
 /// What is wrong with it, and where.
 pub fn manifests(text: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
-    serde_saphyr::from_multiple_with_options(text, options).map_err(|error| error.to_string())
+    barbless_yaml::from_multiple(text, options).map_err(|error| error.to_string())
 }
 
 fn case(test: &Value) -> Result<Case, String> {

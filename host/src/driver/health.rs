@@ -17,7 +17,7 @@ use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::Gvk;
 use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
 use barbless_domain::release::{ReleaseObject, ReleaseStatus};
-use barbless_health::{Health, Verdict};
+use barbless_health::{Health, Member, Verdict};
 use futures::StreamExt as _;
 use futures::stream::select_all;
 use serde_json::Value;
@@ -222,7 +222,19 @@ impl Judge<'_> {
 
     async fn assess(&self, resource: &mut Resource, object: Arc<Value>) {
         let (services, begun) = (&self.context.services, Instant::now());
-        let assessed = services.health.assess(&object, self.components).await;
+        let mut assessed = services.health.assess(&object, self.components).await;
+        if object["kind"] == "PersistentVolumeClaim"
+            && object["status"]["phase"] == "Pending"
+            && &*assessed.check == "built-in"
+        {
+            if services.cluster.awaits_first_consumer(&object).await {
+                assessed.member =
+                    Member::live(&object, Some(Health::new(Verdict::Healthy, "Waiting for first consumer")));
+            } else {
+                // Its StorageClass may be created, or become readable, later.
+                assessed.is_transient = true;
+            }
+        }
         let status = assessed.member.health().map_or("None", |health| health.status.as_str());
         services.metrics.process().health_checked(status, begun.elapsed());
         resource.kept = assessed.is_transient.then_some(object);

@@ -17,6 +17,8 @@ use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::pipeline::{DeletionStep, Intervals};
 use barbless_domain::queue::Time;
+use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::release::adoption::without_helm_values;
 use barbless_domain::requirement::Platform;
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run;
@@ -62,6 +64,26 @@ pub struct Services {
 }
 
 impl Services {
+    /// Services for a command that keeps nothing.
+    pub(crate) fn temporary(
+        cluster: Cluster,
+        sandbox: Sandbox,
+        command: &str,
+        platform: watch::Receiver<Platform>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            cluster,
+            sandbox,
+            library: Library::default(),
+            health: crate::health::Assessor::default(),
+            runs: RunLog::in_memory(),
+            notices: Notices::default(),
+            metrics: Metrics::default(),
+            owner: format!("{command}-{}-{}", std::process::id(), super::now().0),
+            platform,
+        })
+    }
+
     /// The same for one application: with its platform, and as its ServiceAccount in `namespace` if it is given one.
     pub(crate) fn of(&self, namespace: &str, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
         let mut services = Self { platform, ..self.clone() };
@@ -120,6 +142,8 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
+    /// Set by local commands that grant whatever else the package needs.
+    pub(crate) auto_grant: Option<super::permissions::AutoGrant>,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
     /// Where the webhooks of this module are registered.
@@ -160,6 +184,10 @@ pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
     /// `spec.settings` as they were seen last; not checked.
     pub(super) wanted: Value,
+    /// The take-over annotation as it was seen last.
+    pub(super) take_over: bool,
+    /// The values of the adopted Helm release; they lie beneath `spec.settings`.
+    pub(super) helm_values: serde_json::Map<String, Value>,
     /// The `Application` is being deleted or suspended.
     pub(super) uninstalling: bool,
     /// `spec.resourceRequests` as they were seen last.
@@ -184,6 +212,11 @@ pub(super) struct Data {
 }
 
 impl Data {
+    /// Effective settings as the status may show them.
+    pub(super) fn public_settings(&self, effective: &Value, identity: Option<&ReleaseIdentity>) -> Arc<Value> {
+        Arc::new(without_helm_values(effective, &self.wanted, identity.map_or(&self.helm_values, |it| &it.helm_values)))
+    }
+
     /// The values, unless they are made of defaults in place of settings that are not valid.
     pub(super) fn valid_values(&self) -> Option<&Values> {
         self.values.as_ref().filter(|_| self.unrestored.is_none())
@@ -233,6 +266,7 @@ impl Instance {
             id,
             bundles,
             grants,
+            auto_grant: None,
             operator_namespace: None,
             registrar: None,
             serving: super::webhooks::Serving::default(),

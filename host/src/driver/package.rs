@@ -8,17 +8,19 @@ use barbless_domain::event::{Failure, Loaded};
 use barbless_domain::grant::{self, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
-use barbless_domain::package::{PackageType, Problem};
+use barbless_domain::package::{Package, PackageType, Problem};
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::adoption::with_helm_values;
 use barbless_domain::requirement::Platform;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
 use barbless_sandbox::{Verdict, World};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::Context;
 use super::instance::{LinkedComponent, LoadedPackage};
 use super::jq::Filters;
 use super::library::{Compiled, Loan};
+use super::records;
 use super::release::cluster_failure;
 use crate::notice::Notice;
 
@@ -69,6 +71,10 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         return Err(Failure::new("VersionMismatch", format!("package.yaml: version is {found}, not {version}"))
             .hint("the version of package.yaml and spec.packageVersion must be the same"));
     }
+    for ignored in barbless_domain::deckhouse::ignored::conditions(&compiled.package) {
+        tracing::warn!(target: "barbless::application", application = %context.instance.id, "{}", ignored.message);
+        context.notice(Notice::Progress { text: format!("warning: {}", ignored.message) });
+    }
     let mut loaded = link(context, compiled, loan).await?;
     // The package is good; that the API server does not answer passes.
     let history = context
@@ -76,7 +82,7 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         .cluster
         .release_history(&context.instance.id)
         .await
-        .map_err(|error| Failure { retry_after_ms: Some(RETRY_MS), ..cluster_failure(error) })?;
+        .map_err(|error| transient(cluster_failure(error)))?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
     let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;
@@ -97,10 +103,17 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
+    let helm_values = records::helm_values(context, &history).await.map_err(transient)?;
     let mut data = context.instance.data();
+    data.helm_values = helm_values;
     data.recorded = history.into_iter().next_back().map(|last| last.patches).unwrap_or_default();
     data.candidate = Some(Arc::new(loaded));
     Ok(facts)
+}
+
+/// A failure of the API server, which says nothing about the package or its settings.
+fn transient(failure: Failure) -> Failure {
+    Failure { retry_after_ms: Some(RETRY_MS), ..failure }
 }
 
 /// Links the components of a package, and asks the grant for everything that they want.
@@ -179,21 +192,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         deployed_settings: None,
         _loan: loan,
     };
-    for hook in &loaded.hooks {
-        for binding in hook.declaration.kubernetes() {
-            // Validated just now.
-            let gvk = Gvk::parse(&binding.api_version, &binding.kind)
-                .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
-            let allows = |scope| allows_watch(context, &loaded, hook.name(), binding, &gvk, scope);
-            match context.services.cluster.resolve(&gvk).await {
-                Ok(resource) => allows(resource.scope)?,
-                // Definitions of modules come later. The grant is asked again when the watch starts.
-                Err(_) if id.is_module() => allows(Scope::Cluster).or_else(|_| allows(Scope::Namespaced))?,
-                Err(_) => allows(Scope::Namespaced)?,
-            }
-        }
-    }
-    Ok(loaded)
+    Ok(LoadedPackage { grant: super::permissions::check_bindings(context, &loaded).await?, ..loaded })
 }
 
 /// Asks the grant for a kubernetes binding.
@@ -231,13 +230,17 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
     };
     let patches = patches.only_of(&hooks);
     let refused = context.instance.id.is_module() && data.wanted.is_null();
-    let values = match restored(&candidate, data.wanted.clone(), &patches) {
+    let restore = |settings| {
+        let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
+        restored(package, settings, &patches)
+    };
+    let values = match restore(data.wanted.clone()) {
         Ok((values, unfit)) if !refused => {
             tell(context, &unfit);
             Some(values)
         }
         _ => {
-            let values = restored(&candidate, Value::Null, &patches).ok().map(|(values, _)| values);
+            let values = restore(Value::Null).ok().map(|(values, _)| values);
             data.unrestored = Some(patches);
             values
         }
@@ -258,9 +261,9 @@ pub(super) fn with_global(context: &Context, values: Values) -> Values {
     values.with_global(global)
 }
 
-fn restored(package: &LoadedPackage, settings: Value, patches: &Patches) -> Result<(Values, Vec<Unfit>), Vec<Problem>> {
+fn restored(package: Arc<Package>, settings: Value, patches: &Patches) -> Result<(Values, Vec<Unfit>), Vec<Problem>> {
     let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
-    Values::restored(Arc::clone(&package.package), settings, patches, bytes)
+    Values::restored(package, settings, patches, bytes)
 }
 
 /// What a hook set before and does not fit any more is no reason to stop: the hook will set what does.
@@ -275,13 +278,13 @@ fn tell(context: &Context, unfit: &[Unfit]) {
 }
 
 fn values_of(
-    package: &LoadedPackage,
+    package: Arc<Package>,
     settings: Value,
     patches: Patches,
     applied: Option<&Computed>,
 ) -> Result<Values, Vec<Problem>> {
     let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
-    Values::new(Arc::clone(&package.package), settings, patches, applied, bytes)
+    Values::new(package, settings, patches, applied, bytes)
 }
 
 /// One line for each requirement of the package in force that is not met.
@@ -304,7 +307,8 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
         return Ok(reasons);
     }
     let settings = context.instance.data().wanted.clone();
-    let own = values_of(&package, settings, Patches::default(), None).map_err(|problems| failure_of(&problems))?;
+    let own = values_of(Arc::clone(&package.package), settings, Patches::default(), None)
+        .map_err(|problems| failure_of(&problems))?;
     let values = Arc::clone(&own.with_global(platform.global()).computed().values);
     let instance = Arc::new(context.instance.identity(&package.package));
     for LinkedComponent { path, prepared, .. } in package.enablers.iter().map(Arc::as_ref) {
@@ -319,7 +323,34 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
 
 /// Checks the settings and computes the values.
 pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result<(), Failure> {
+    let mut helm_values = context.instance.data().helm_values.clone();
+    let take_over = context.instance.data().take_over;
+    if take_over {
+        let history = records::read(context, true).await.map_err(transient)?;
+        helm_values = records::helm_values(context, &history).await.map_err(transient)?;
+    }
+    configure_with(context, settings, &helm_values).await
+}
+
+/// Computes the values again if Helm's have changed since: Helm may upgrade or uninstall a release that awaits adoption.
+pub(super) async fn follow_helm_values(
+    context: &Arc<Context>,
+    helm_values: &Map<String, Value>,
+) -> Result<(), Failure> {
+    if context.instance.data().helm_values == *helm_values {
+        return Ok(());
+    }
+    let settings = context.instance.data().wanted.clone();
+    Box::pin(configure_with(context, settings, helm_values)).await
+}
+
+async fn configure_with(
+    context: &Arc<Context>,
+    settings: Value,
+    helm_values: &Map<String, Value>,
+) -> Result<(), Failure> {
     let package = context.instance.current()?;
+    let (layered, settings) = with_helm_values(&package.package, settings, helm_values);
     // What hooks have set stays; rules that compare, compare with what was applied last.
     let compute = || {
         let data = context.instance.data();
@@ -327,10 +358,11 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
             barbless_domain::values::effective_settings(&package.package, &settings, Some(deployed))?;
         }
         if let Some(waiting) = &data.unrestored {
-            return restored(&package, settings.clone(), waiting);
+            return restored(Arc::clone(&layered), settings.clone(), waiting);
         }
         let patches = data.values.as_ref().map(|values| values.patches().clone()).unwrap_or_default();
-        values_of(&package, settings.clone(), patches, data.applied.as_ref()).map(|values| (values, Vec::new()))
+        values_of(Arc::clone(&layered), settings.clone(), patches, data.applied.as_ref())
+            .map(|values| (values, Vec::new()))
     };
     let (values, _) = compute().map_err(|problems| failure_of(&problems))?;
     let instance = Arc::new(context.instance.identity(&package.package));
@@ -358,6 +390,7 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
     tell(context, &unfit);
     let mut data = context.instance.data();
     data.values = Some(with_global(context, values));
+    data.helm_values.clone_from(helm_values);
     data.unrestored = None;
     Ok(())
 }

@@ -97,6 +97,7 @@ pub(crate) async fn rehearse(services: Arc<Services>, instance: Instance, desire
     let (events, _inbox) = mpsc::channel(1);
     let app = App::new(instance.id.clone());
     instance.data().wanted = desired.settings.clone();
+    instance.data().take_over = desired.take_over;
     instance.data().resource_requests.clone_from(&desired.resource_requests);
     let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
     let mut rehearsal = Rehearsal::default();
@@ -192,7 +193,7 @@ fn done(result: Result<(), Failure>) -> Answer {
 }
 
 /// Fills the snapshots of all bindings with what is there now.
-async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
+pub(super) async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
     let package = context.instance.current()?;
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
@@ -245,7 +246,7 @@ async fn first_list(events: impl futures::Stream<Item = Observation>) -> Result<
 }
 
 /// Runs a hook, keeps its values, and foresees its operations.
-async fn run(
+pub(super) async fn run(
     context: &Arc<Context>,
     hook: &str,
     trigger: Trigger,

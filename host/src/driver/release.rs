@@ -1,40 +1,41 @@
 //! Rendering, applying, removing; and looking whether everything is still there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use barbless_cluster::{AfterRemoval, Change, DeployError, NewRevision, Progress, Record, RecordError, ReleaseOptions};
+use barbless_cluster::{AfterRemoval, Change, DeployError, NewRevision, Progress, Record, ReleaseOptions};
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Event, Failure, Released, Rendered};
+use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::package::{Package, PackageType};
-use barbless_domain::queue::Time;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
-    self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseStatus, RemovalInput, conflict, history,
+    self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseIdentity, ReleaseStatus, RemovalInput,
+    conflict, history,
 };
-use barbless_domain::requirement::Platform;
 use barbless_domain::values::{self, Patches};
 use barbless_domain::{limits, resources};
 use barbless_health::readiness;
 use barbless_template as template;
 use jiff::Timestamp;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::adoption::Adoption;
 use super::instance::{Instance, LoadedPackage};
 use super::lookup::ClusterLookup;
+use super::permissions::{self, Purpose};
+use super::render::{RENDER_DEADLINE, View, default_release_name, render_package};
 use super::seed::Seed;
-use super::{Context, health};
+use super::{Context, health, records};
 use crate::notice::Notice;
 
 /// Field manager of everything that is rendered.
 pub(super) const MANAGER: &str = "barbless";
-/// Rendering that takes longer than this is stopped: a template is as untrusted as a hook.
-const RENDER_DEADLINE: Duration = Duration::from_secs(30);
 /// Progress that nobody has read yet; what does not fit is dropped, the result has everything.
 const PROGRESS: usize = 256;
 
@@ -49,8 +50,10 @@ pub(crate) struct Planned {
     pub(crate) missing: Vec<ObjectRef>,
     /// What the package says to its user.
     notes: String,
-    /// Seed of random functions of the templates.
-    seed: Seed,
+    /// What every revision of the release is rendered with.
+    identity: ReleaseIdentity,
+    /// Whether a suspension may have left a saved identity.
+    resumes: bool,
 }
 
 impl Planned {
@@ -76,26 +79,25 @@ impl Planned {
 pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over: bool) -> Result<Planned, Failure> {
     let package = context.instance.current()?;
     let cluster = &context.services.cluster;
-    let mut history = cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
-    if (take_over || history.is_empty())
-        && let Some(theirs) = cluster.helm_release(&context.instance.id).await.map_err(cluster_failure)?
-    {
-        if !take_over {
-            let revision = theirs.records.last().map_or(0, |record| record.revision);
-            let refusal = RecordError::BelongsToHelm { application: context.instance.id.clone(), revision };
-            let failure = Failure::new(refusal.reason(), refusal.to_string());
-            return Err(refusal.hint().map_or(failure.clone(), |hint| failure.hint(hint)));
-        }
-        history.extend(theirs.records);
-        history.sort_by_key(|record| record.revision);
-    }
+    let mut history = records::read(context, take_over).await?;
     let record = history.last();
     let action = action(&history);
-    let seed = context.instance.seed(record.and_then(|record| Seed::parse(record.seed.as_deref()?)))?;
-    let made = match package.package.has_chart {
-        true => rendered_objects(context, &package, record, action, seed).await?,
-        false => Made::default(),
-    };
+    let id = &context.instance.id;
+    let stored = records::identity(context, &history).await?;
+    let is_stored = stored.is_some();
+    let mut identity = stored
+        .unwrap_or_else(|| ReleaseIdentity::new(default_release_name(&package.package, id.namespace(), id.name())));
+    super::package::follow_helm_values(context, &identity.helm_values).await?;
+    let seed = context.instance.seed(identity.seed.as_deref().and_then(Seed::parse))?;
+    identity.seed = Some(seed.to_string());
+    let adoption = Adoption::pending(context, &history).await?;
+    let mut made = rendered_objects(context, &package, record, action, &identity, seed).await?;
+    if let Some(adoption) = &adoption {
+        let other_seed = Seed(seed.0.map(|byte| !byte));
+        let reseeded = rendered_objects(context, &package, record, action, &identity, other_seed).await?;
+        identity.pinned_annotations = pin_annotations(&adoption.helm.objects, &made.objects, &reseeded.objects);
+    }
+    apply_pins(&identity.pinned_annotations, &mut made.objects);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
         application: &context.instance.id,
@@ -105,16 +107,23 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         definitions: made.definitions,
         previous: &previous,
         maintenance,
-        skip_hooks: context.instance.skip_helm_hooks,
+        skip_hooks: context.instance.skip_helm_hooks
+            || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package)),
     };
-    let plan = plan(context, &package.grant, input).await?;
+    let plan = permissions::checked_plan(context, &package.grant, input, made.missing).await?;
+    let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
+    release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
+    if let Some(adoption) = adoption {
+        Box::pin(adoption.check(context, &plan)).await?;
+    }
+    let resumes = is_stored && action == ReleaseAction::Install && !id.is_module();
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {
             cluster.missing(&context.instance.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
-    Ok(Planned { plan: Arc::new(plan), last: history.pop(), missing, notes: made.notes, seed })
+    Ok(Planned { plan: Arc::new(plan), last: history.pop(), missing, notes: made.notes, identity, resumes })
 }
 
 /// Renders with the current values and makes the plan.
@@ -141,10 +150,12 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
     if unchanged {
         // These documents make just the objects that are there: they count as applied.
         data.applied = data.values.as_ref().map(|values| values.computed().clone());
-        data.published = data
-            .applied
-            .as_ref()
-            .map(|it| (Arc::clone(&it.settings), endpoints(planned.plan.objects().map(|it| &it.object))));
+        data.published = data.applied.as_ref().map(|it| {
+            (
+                data.public_settings(&it.settings, Some(&planned.identity)),
+                endpoints(planned.plan.objects().map(|it| &it.object)),
+            )
+        });
     }
     data.lasting = planned.last.as_ref().map(|last| lasting(last.inventory()));
     data.planned = Some(Arc::new(planned));
@@ -184,6 +195,8 @@ struct Made {
     objects: Vec<release::Rendered>,
     definitions: Vec<release::Rendered>,
     notes: String,
+    /// What `lookup` lacked.
+    missing: Vec<MissingPermission>,
 }
 
 /// What templates see, and what they make of it.
@@ -192,8 +205,12 @@ async fn rendered_objects(
     package: &Arc<LoadedPackage>,
     record: Option<&Record>,
     action: ReleaseAction,
+    identity: &ReleaseIdentity,
     seed: Seed,
 ) -> Result<Made, Failure> {
+    if !package.package.has_chart {
+        return Ok(Made::default());
+    }
     let (document, settings) = context.instance.documents();
     let cluster = &context.services.cluster;
     let versions = cluster.served_versions().await.map_err(cluster_failure)?;
@@ -206,18 +223,26 @@ async fn rendered_objects(
         namespace: id.namespace().to_owned(),
         name: id.name().to_owned(),
         revision: record.map_or(1, |record| i64::from(record.revision) + 1),
-        is_install: action == ReleaseAction::Install,
+        is_install: action == ReleaseAction::Install && permissions::purpose(context) != Some(Purpose::SurveyUpgrade),
         kube_version,
         platform: context.services.platform.borrow().clone(),
         api_versions: versions.into_iter().collect(),
         now: context.instance.now(),
         seed,
+        release_name: Some(identity.name.clone()),
+        certificate_keys: match identity.ecdsa_certificates {
+            true => template::CertificateKeys::Ecdsa,
+            false => template::CertificateKeys::Rsa,
+        },
     };
-    let lookup = ClusterLookup::new(cluster.clone(), id.clone(), package.grant.clone(), RENDER_DEADLINE);
+    let lookup = ClusterLookup::new(context, package.grant.clone(), RENDER_DEADLINE);
     let package = Arc::clone(package);
-    let rendered = tokio::task::spawn_blocking(move || render_package(&package.package, view, &lookup))
-        .await
-        .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))??;
+    let (rendered, missing) =
+        tokio::task::spawn_blocking(move || (render_package(&package.package, view, &lookup), lookup.into_missing()))
+            .await
+            .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
+    // A template may have failed only because a denied `lookup` found nothing.
+    let rendered = rendered.or_else(|failure| permissions::require(context, &missing).and(Err(failure)))?;
     for warning in &rendered.warnings {
         context.notice(Notice::Progress { text: format!("templates: {warning}") });
     }
@@ -230,139 +255,13 @@ async fn rendered_objects(
         objects,
         definitions: rendered.crds.into_iter().map(one).collect(),
         notes: rendered.notes.unwrap_or_default(),
+        missing,
     })
-}
-
-/// What a rendering is made of, beside the package.
-#[derive(Debug, Clone)]
-pub(crate) struct View {
-    /// The values document.
-    pub(crate) values: Value,
-    /// The effective settings.
-    pub(crate) settings: Value,
-    /// Namespace of the application.
-    pub(crate) namespace: String,
-    /// Its name.
-    pub(crate) name: String,
-    /// Revision that the release will have.
-    pub(crate) revision: i64,
-    /// Whether nothing was deployed before.
-    pub(crate) is_install: bool,
-    /// Version of Kubernetes.
-    pub(crate) kube_version: String,
-    /// The registry that the package is from, as templates see it.
-    pub(crate) registry: Option<Value>,
-    /// The platform.
-    pub(crate) platform: Platform,
-    /// What the cluster serves: `v1`, `apps/v1`, `apps/v1/Deployment`; empty without a cluster.
-    pub(crate) api_versions: BTreeSet<String>,
-    /// The moment that templates see.
-    pub(crate) now: Time,
-    /// Seed of random functions: a second rendering does not differ from the first.
-    pub(crate) seed: Seed,
-}
-
-/// Renders a package: pure apart from the deadline and what `lookup` reads.
-pub(crate) fn render_package(
-    package: &Package,
-    view: View,
-    lookup: &dyn template::Lookup,
-) -> Result<template::Rendered, Failure> {
-    let files = files_of(package, "");
-    let manifest = &package.manifest;
-    let about = barbless_domain::catalogue::repository::package_root(package, view.registry);
-    let mut roots = Map::new();
-    let (release, values) = if manifest.package_type == PackageType::Module {
-        roots.insert("Module".to_owned(), json!({"Name": view.name, "Package": about, "Settings": view.settings}));
-        let values = values::for_module_templates(&view.name, view.values, view.platform.global());
-        (view.name, values)
-    } else {
-        let instance = json!({"Name": view.name, "Namespace": view.namespace});
-        roots.insert(
-            "Application".to_owned(),
-            json!({"Instance": instance, "Package": about, "Settings": view.settings}),
-        );
-        (format!("{}.{}", view.namespace, view.name), view.values)
-    };
-    roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
-    let begun = Instant::now();
-    let late = || begun.elapsed() >= RENDER_DEADLINE;
-    let first = template::Input::first(&files, &release, &view.namespace);
-    let input = template::Input {
-        values,
-        roots,
-        release: template::Release {
-            revision: view.revision,
-            is_install: view.is_install,
-            is_upgrade: !view.is_install,
-            ..first.release
-        },
-        capabilities: template::Capabilities {
-            kube_version: view.kube_version,
-            api_versions: match view.api_versions {
-                versions if versions.is_empty() => first.capabilities.api_versions,
-                versions => versions,
-            },
-            ..first.capabilities
-        },
-        now_unix_ms: i64::try_from(view.now.0).unwrap_or(i64::MAX),
-        seed: view.seed.0,
-        lookup,
-        deadline: &late,
-        ..first
-    };
-    template::render(&input).map_err(|error| template_failure(package, &error))
-}
-
-/// The files below a folder that rendering gets. Modules of Deckhouse keep translations of their definitions beside them.
-pub(super) fn files_of(package: &Package, folder: &str) -> template::Files {
-    let is_translation = |path: &str| {
-        package.manifest.package_type == PackageType::Module
-            && path.starts_with("crds/")
-            && path.rsplit('/').next().is_some_and(|name| name.starts_with("doc-"))
-    };
-    let files = package.source.iter().filter(|(path, _)| path.starts_with(folder) && !is_translation(path));
-    template::Files(files.map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect())
-}
-
-pub(super) fn template_failure(package: &Package, error: &template::Error) -> Failure {
-    Failure {
-        reason: error.code().to_owned(),
-        message: format!("package '{}': {error}", package.manifest.name),
-        hint: error.hint().map(str::to_owned),
-        retry_after_ms: None,
-    }
 }
 
 /// Makes a plan, and asks the grant for all that it applies.
 pub(super) async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<Plan, Failure> {
-    // The scope of each kind is looked up before, because a plan is made without waiting.
-    let mut scopes: BTreeMap<Gvk, Scope> = BTreeMap::new();
-    for gvk in input.kinds() {
-        match context.services.cluster.resolve(&gvk).await {
-            Ok(resource) => {
-                scopes.insert(gvk, resource.scope);
-            }
-            Err(barbless_cluster::Error::KindNotServed { .. }) => {}
-            Err(error) => return Err(cluster_failure(error)),
-        }
-    }
-    // Templates of an application are about its namespace, unless the operator grants more.
-    let in_cluster = |target: &ObjectRef| grant::allows_in_cluster(&context.instance.id, grant, target);
-    let plan = release::plan(input, |gvk| scopes.get(gvk).copied(), in_cluster).map_err(|refused| Failure {
-        reason: refused.reason().to_owned(),
-        message: refused.to_string(),
-        hint: refused.problems.first().map(|problem| problem.hint.clone()),
-        retry_after_ms: None,
-    })?;
-    let objects = plan.objects().chain(&plan.definitions).map(|one| (&one.target, &one.object));
-    let hooks = plan.all_hooks();
-    for (target, object) in objects.chain(hooks.iter().map(|hook| (&hook.target, &hook.object))) {
-        grant::allows_rendered(&context.instance.id, grant, target, object).into_result().map_err(|denial| {
-            Failure::new(&denial.reason, format!("{}: {}", denial.what, denial.why)).hint(denial.hint)
-        })?;
-    }
-    Ok(plan)
+    permissions::checked_plan(context, grant, input, Vec::new()).await
 }
 
 /// What an operator decided about an apply.
@@ -437,12 +336,18 @@ async fn apply_planned(
         now: Timestamp::now(),
         rollback_of: None,
         set_aside: None,
-        seed: Some(&planned.seed.to_string()),
+        seed: planned.identity.seed.as_deref(),
         patches: &patches,
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    deploy(context, &planned.plan, revision, decisions, token).await?;
+    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, token).await?;
+    if planned.resumes
+        && let Err(error) = context.services.cluster.delete_suspended_identity(&context.instance.id).await
+    {
+        // Release records take precedence over it, and it is garbage collected with the Application.
+        tracing::warn!(application = %context.instance.id, error = error.chain(), "cannot delete the Secret of the suspension");
+    }
     context.instance.data().applied = computed;
     Ok(())
 }
@@ -507,7 +412,7 @@ async fn roll_back_to(
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    deploy(context, &plan, revision, decisions, token).await
+    deploy(context, &plan, revision, Record::identity_of(history).as_ref(), decisions, token).await
 }
 
 /// Applies a plan as a new revision.
@@ -515,15 +420,17 @@ async fn deploy(
     context: &Arc<Context>,
     plan: &Arc<Plan>,
     revision: NewRevision<'_>,
+    identity: Option<&ReleaseIdentity>,
     decisions: Decisions<'_>,
     token: &CancellationToken,
 ) -> Result<(), Stopped> {
     let rules = conflict::read(decisions.field_conflicts)?;
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
-    let settings = Arc::new(revision.settings.clone());
+    let settings = context.instance.data().public_settings(revision.settings, identity);
     context.instance.data().lasting = None;
-    let result = context.services.cluster.deploy(&context.instance.id, revision, &options).await;
+    let result =
+        context.services.cluster.deploy_with_identity(&context.instance.id, revision, identity, &options).await;
     drop(options);
     told.await;
     result?;
@@ -638,6 +545,9 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     let cluster = &context.services.cluster;
     let history = cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
     let Some(mut record) = history.last().cloned() else { return Ok(()) };
+    if let Some(identity) = Record::identity_of(&history).filter(|_| !context.instance.id.is_module()) {
+        cluster.save_suspended_identity(&context.instance.id, &identity).await.map_err(cluster_failure)?;
+    }
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
     health::stop(context);

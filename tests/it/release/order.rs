@@ -326,15 +326,16 @@ async fn o14_definitions_come_first_and_stay() {
     assert!(site.has(&crd).await, "the definition is left");
 }
 
-/// Ours: an error that names both places; Helm applies the object twice.
+/// Ours: the last copy is applied, with a note that names both places; Helm applies both.
 #[tokio::test]
-async fn o15_an_object_that_is_rendered_twice_is_an_error() {
+async fn o15_the_last_copy_of_an_object_wins() {
     let site = Site::new().await;
-    let failed =
-        site.install(&chart().put("a.yaml", [config_map("x")]).put("b.yaml", [config_map("x")])).await.unwrap_err();
-    assert_eq!(failed.reason, "DuplicateObject");
-    assert!(failed.message.contains("a.yaml") && failed.message.contains("b.yaml"), "{failed:?}");
-    assert_eq!(site.tap.writes(), 0);
+    let copy = |key: &str| [config_map_with("x", json!({key: "1"}))];
+    let twice = chart().put("a.yaml", copy("first")).put("b.yaml", copy("second"));
+    let notes = site.plan(&twice).await.unwrap().notes.concat();
+    assert!(notes.contains("a.yaml") && notes.contains("b.yaml"), "{notes}");
+    site.install(&twice).await.unwrap();
+    assert_eq!(site.get(&config_map("x")).await.unwrap()["data"], json!({"second": "1"}));
 }
 
 #[tokio::test]

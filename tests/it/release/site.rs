@@ -357,7 +357,7 @@ pub(crate) fn unpack(secret: &Value) -> Value {
     serde_json::from_str(&text).unwrap()
 }
 
-fn pack(release: &Value) -> String {
+pub(crate) fn pack(release: &Value) -> String {
     let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     packer.write_all(release.to_string().as_bytes()).unwrap();
     STANDARD.encode(STANDARD.encode(packer.finish().unwrap()))

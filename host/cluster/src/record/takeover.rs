@@ -6,7 +6,7 @@
 //! name them as hooks, and nobody else claims them. They get our label, so that the next run of the hook finds them ours,
 //! whenever that is.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
@@ -95,6 +95,21 @@ impl Cluster {
             self.place(record).await?;
         }
         Ok((!records.is_empty()).then_some(HelmRelease { records }))
+    }
+
+    /// The annotations of an Application or Module; none if it does not exist, as in a plan made beforehand.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn application_annotations(
+        &self,
+        application: &ApplicationId,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let object = match self.get(&crate::application::reference(application)).await {
+            Err(Error::KindNotServed { .. }) => Value::Null,
+            found => found?.unwrap_or_default(),
+        };
+        Ok(serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default())
     }
 
     /// The objects of hooks that the records of Helm name, those included that have become ours.

@@ -4,7 +4,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition, is_permanent, without_foreign_conversion,
+    check_definition, is_permanent, stale, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
@@ -23,7 +23,13 @@ impl Run<'_> {
         let ReleaseObject { target, object, .. } = object;
         let directives = Directives::of(object);
         let policies = &directives.resource_policies;
+        let after_hook;
         let mut before = self.live.get(target);
+        // A hook of the same name may have replaced or deleted the object.
+        if self.plan.hooks.values().flatten().any(|hook| hook.target == *target) && before.is_some() {
+            after_hook = self.cluster.get(target).await?;
+            before = after_hook.as_ref();
+        }
         let object = &*with_creator(self.application(), target, object, before);
         let mut anew = false;
         match before {
@@ -52,6 +58,10 @@ impl Run<'_> {
             None => self.bring(step, target, object, before, may_be_made_anew).await?,
         };
         let outcome = if anew { Outcome::Recreated } else { applied.0 };
+        if self.cluster.awaits_first_consumer(&applied.1).await {
+            // Without the object, the readiness step has nothing to wait for. A workload that needs the PVC has its own.
+            return Ok(Ended::of(outcome));
+        }
         Ok(Ended { object: Some(applied.1), ..Ended::of(outcome) })
     }
 
@@ -161,8 +171,20 @@ impl Run<'_> {
         // What is applied: without what is left to others, and only over the state that the decision was made about.
         let mut wanted = object.clone();
         let mut force = false;
+        let mut is_stale = before.is_some_and(|live| {
+            // In a take-over, `before` was read while Helm still owned the fields.
+            !stale::secret_keys(&target.gvk, object, live, &[manager, "helm"]).is_empty()
+                || stale::strategy(&target.gvk, object, live).is_some()
+        });
         for _ in 0..CONFLICT_RETRIES {
-            let error = match self.cluster.apply_in(&at, None, manager, force, &wanted).await {
+            let attempt = async {
+                if is_stale {
+                    self.remove_stale_fields(&at, object).await?;
+                    is_stale = false;
+                }
+                self.cluster.apply_in(&at, None, manager, force, &wanted).await
+            };
+            let error = match attempt.await {
                 Ok(after) => {
                     let outcome = match before.map(|before| metadata(before, "resourceVersion")) {
                         None => Outcome::Created,
@@ -192,6 +214,17 @@ impl Run<'_> {
             }
         }
         Err(Error::Contended { action: "apply", object: target.to_string(), attempts: CONFLICT_RETRIES }.into())
+    }
+
+    /// Prepares the live object so that an apply of `wanted` leaves no [`stale`] field.
+    async fn remove_stale_fields(&self, at: &Target<'_>, wanted: &Value) -> Result<(), Error> {
+        let manager = &self.options.manager;
+        if let Some(live) = self.cluster.get_in(at).await?
+            && let Some(patch) = stale::cleanup_patch(&at.object.gvk, wanted, &live, manager)
+        {
+            self.cluster.merge_in(at, manager, &patch).await?;
+        }
+        Ok(())
     }
 
     /// Settles a conflict: what to apply next, and whether by force. Fields are taken only of the state in which they

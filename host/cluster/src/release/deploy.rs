@@ -2,7 +2,7 @@
 //! ended, whatever happens.
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::{Plan, ReleaseStatus, history};
+use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
 use tokio::sync::{mpsc, oneshot};
 
@@ -124,6 +124,20 @@ impl Cluster {
         revision: NewRevision<'_>,
         options: &ReleaseOptions,
     ) -> Result<Applied, DeployError> {
+        self.deploy_with_identity(application, revision, None, options).await
+    }
+
+    /// As [`Self::deploy`], and stores the identity of the release in the new revision.
+    ///
+    /// # Errors
+    /// See [`DeployError`].
+    pub async fn deploy_with_identity(
+        &self,
+        application: &ApplicationId,
+        revision: NewRevision<'_>,
+        identity: Option<&ReleaseIdentity>,
+        options: &ReleaseOptions,
+    ) -> Result<Applied, DeployError> {
         let (plan, take_over) = (revision.plan, revision.take_over);
         let prepared = match Box::pin(self.prepare(plan, options, take_over)).await {
             // Objects of Helm are most likely those of its release: that is the thing to say.
@@ -136,7 +150,7 @@ impl Cluster {
             }
             prepared => prepared?,
         };
-        let mut record = self.begin_release(application, revision).await?;
+        let mut record = self.begin_release_with(application, revision, identity).await?;
         let kept = Kept { record: &mut record, owner: "", take_over };
         let result = self.keep(kept, plan, prepared, options).await?;
         let (status, description) = match &result {
@@ -194,7 +208,7 @@ impl Cluster {
 
     /// Gives our manager the fields that Helm has of the objects of a plan, and makes ours what Helm's hooks left.
     async fn adopt(&self, plan: &Plan, manager: &str) -> Result<(), crate::error::Error> {
-        for object in &plan.objects {
+        for object in plan.objects.iter().chain(&plan.definitions) {
             match self.adopt_fields(&object.target, &["helm"], manager).await {
                 Ok(_) | Err(crate::error::Error::KindNotServed { .. }) => {}
                 Err(error) => return Err(error),

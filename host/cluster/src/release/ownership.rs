@@ -13,7 +13,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
@@ -30,7 +30,7 @@ use crate::request::{Selection, Target, annotation, label, metadata};
 
 /// Whose a live object is, if it is not the application's. `managed` says that an earlier apply left it, by its record:
 /// then a label that somebody took off is no reason. A record is a Secret that others in the namespace may have forged, so
-/// its word counts inside of the namespace only, and never for objects of the host. Elsewhere a module needs the word of the
+/// its word counts inside of the namespace only, and never for objects of the host. Elsewhere it takes the word of the
 /// object itself: its label, or the marks of the Helm release that it takes over.
 pub(crate) fn foreign_owner(
     application: &ApplicationId,
@@ -38,13 +38,10 @@ pub(crate) fn foreign_owner(
     live: &Value,
     managed: bool,
 ) -> Option<String> {
-    if !target.namespace.is_empty() && !application.may_enter(&target.namespace) {
-        return Some(format!("namespace {:?}", target.namespace));
-    }
     if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
-    let of_helm = || application.is_module() && helm_marks(live).is_some_and(|marks| marks.are_of(application));
+    let of_helm = || helm_marks(live).is_some_and(|marks| marks.are_of(application));
     let managed = managed && (target.namespace == application.namespace() || of_helm());
     match label(live, INSTANCE_LABEL) {
         Some(other) if other != application.label() => return Some(owner_of(other)),
@@ -53,29 +50,26 @@ pub(crate) fn foreign_owner(
         None if managed => {}
         None => return Some(format!("no label {INSTANCE_LABEL}")),
     }
-    if target.namespace.is_empty() && !application.is_module() {
-        // Two applications of one name in different namespaces have the same label.
-        match annotation(live, APPLICATION_ANNOTATION) {
-            Some(id) if id != application.to_string() => return Some(format!("application {id:?}")),
-            Some(_) => {}
-            None => return Some(format!("no annotation {APPLICATION_ANNOTATION}")),
-        }
+    if let Some(id) = other_owner(application, live).filter(|_| !application.is_module()) {
+        return Some(format!("application {id:?}"));
+    }
+    // Two applications of one name in different namespaces have the same label.
+    let is_outside = target.namespace != application.namespace() && !application.is_module();
+    if is_outside && !managed && annotation(live, APPLICATION_ANNOTATION).is_none() {
+        return Some(format!("no annotation {APPLICATION_ANNOTATION}"));
     }
     None
 }
 
 /// Whose a live object is that belongs to nobody in particular, if somebody claims it: another application, or the host.
 pub(crate) fn claimed_by(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
-    if !target.namespace.is_empty() && !application.may_enter(&target.namespace) {
-        return Some(format!("namespace {:?}", target.namespace));
-    }
     if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
     if let Some(other) = label(live, INSTANCE_LABEL).filter(|other| *other != application.label()) {
         return Some(owner_of(other));
     }
-    let id = annotation(live, APPLICATION_ANNOTATION).filter(|id| *id != application.to_string())?;
+    let id = other_owner(application, live)?;
     Some(format!("application {id:?}"))
 }
 
@@ -128,8 +122,8 @@ fn owner_of(label: &str) -> String {
 }
 
 impl Run<'_> {
-    /// The live objects of the plan, its hooks and definitions included, by reference. With `take_over`, those in the
-    /// namespace that Helm's release of the same name has, or that its hooks left, are ours.
+    /// The live objects of the plan, its hooks and definitions included, by reference. With `take_over`, those
+    /// that Helm's release of the same name has, or that its hooks left, are ours.
     ///
     /// # Errors
     /// [`ReleaseError::NotOurs`] with all objects that are somebody else's.

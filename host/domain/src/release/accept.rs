@@ -13,7 +13,7 @@ use super::{
 use crate::grant::{
     INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, passes_for_record,
 };
-use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
 
 /// Rendered objects, sorted by what becomes of them.
 pub(super) struct Accepted {
@@ -33,7 +33,7 @@ pub(super) struct Accepted {
 pub(super) fn accept(
     input: &mut PlanInput<'_>,
     scope_of: &dyn Fn(&Gvk) -> Option<Scope>,
-    cluster_allowed: &dyn Fn(&ObjectRef) -> bool,
+    outside_allowed: &dyn Fn(&ObjectRef) -> bool,
 ) -> Result<Accepted, Refused> {
     let mut problems = Vec::new();
     let rendered = expand_lists(std::mem::take(&mut input.rendered), &mut problems);
@@ -50,7 +50,7 @@ pub(super) fn accept(
     }
     let defined = defined_kinds(rendered.iter().chain(&definitions));
     let mut judge =
-        Judge { input, scope_of, cluster_allowed, defined: &defined, seen: BTreeMap::new(), notes: Vec::new() };
+        Judge { input, scope_of, outside_allowed, defined: &defined, in_crds: BTreeMap::new(), notes: Vec::new() };
     let mut accepted = Accepted {
         definitions: Vec::new(),
         objects: Vec::new(),
@@ -64,13 +64,13 @@ pub(super) fn accept(
             Err(problem) => problems.push(problem),
         }
     }
+    judge.in_crds = accepted.definitions.iter().map(|it| (key_of(&it.target), it.source.clone())).collect();
+    let mut hooks = Vec::new();
     for one in rendered {
         match judge.object(one, &mut problems) {
             Some(Judged::Object(object, directives)) => accepted.objects.push((object, directives)),
             Some(Judged::Hook(hook, directives)) => {
-                for event in &hook.events {
-                    accepted.hooks.entry(*event).or_default().push(hook.clone());
-                }
+                hooks.push(hook.clone());
                 // It may be both: deployed before an installation and with the objects of an upgrade.
                 if directives.deploy_on.iter().any(|(_, phase)| *phase == Phase::Main) {
                     let HelmHook { target, object, source, .. } = hook;
@@ -85,8 +85,39 @@ pub(super) fn accept(
     if !problems.is_empty() {
         return Err(Refused { problems });
     }
+    let notes = &mut accepted.notes;
+    keep_last(&mut accepted.definitions, notes, |it| (&it.target, &it.source, ()));
+    keep_last(&mut accepted.objects, notes, |(it, _)| (&it.target, &it.source, ()));
+    keep_last(&mut hooks, notes, |it| (&it.target, &it.source, (it.events.clone(), it.weight)));
+    for hook in hooks {
+        for event in &hook.events {
+            accepted.hooks.entry(*event).or_default().push(hook.clone());
+        }
+    }
     accepted.hooks.values_mut().for_each(|list| sort_hooks(list));
     Ok(accepted)
+}
+
+/// Keeps the last copy of each object, as Helm does by applying all of them in order. `identify` gives the object, its file,
+/// and whatever else must be equal in a copy.
+fn keep_last<T, K: Ord>(
+    items: &mut Vec<T>,
+    notes: &mut Vec<String>,
+    identify: impl Fn(&T) -> (&ObjectRef, &String, K),
+) {
+    let mut seen = BTreeMap::new();
+    items.reverse();
+    items.retain(|item| {
+        let (target, source, rest) = identify(item);
+        let key = (key_of(target), rest);
+        if let Some(later) = seen.get(&key) {
+            notes.push(format!("{target} in {source} is ignored: it is defined again in {later}"));
+            return false;
+        }
+        seen.insert(key, source.clone());
+        true
+    });
+    items.reverse();
 }
 
 enum Judged {
@@ -98,17 +129,17 @@ enum Judged {
 struct Judge<'a> {
     input: &'a PlanInput<'a>,
     scope_of: &'a dyn Fn(&Gvk) -> Option<Scope>,
-    cluster_allowed: &'a dyn Fn(&ObjectRef) -> bool,
+    outside_allowed: &'a dyn Fn(&ObjectRef) -> bool,
     defined: &'a BTreeMap<(String, String), Scope>,
-    /// Template of every object so far, by what makes it the same object.
-    seen: BTreeMap<(String, String, String, String), String>,
+    /// The file of each CRD in `crds/`.
+    in_crds: BTreeMap<(String, String, String, String), String>,
     notes: Vec<String>,
 }
 
 impl Judge<'_> {
     /// A definition of `crds/`: it is not the release's and never goes. Applications share theirs; that of a module is marked as
     /// its own.
-    fn definition(&mut self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
+    fn definition(&self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
         drop_nulls(&mut object);
         let target = self.target(&mut object, &source)?;
         if !target.gvk.is_definition() {
@@ -187,7 +218,7 @@ impl Judge<'_> {
     }
 
     /// The reference of an object, if the release may have it. Sets the namespace of the reference.
-    fn target(&mut self, object: &mut Value, source: &str) -> Result<ObjectRef, Problem> {
+    fn target(&self, object: &mut Value, source: &str) -> Result<ObjectRef, Problem> {
         let problem = |reason: &str, what: String, why: String, hint: &str| Problem {
             reason: reason.to_owned(),
             source_file: source.to_owned(),
@@ -226,7 +257,7 @@ impl Judge<'_> {
             Scope::Namespaced => {
                 if target.namespace.is_empty() {
                     application.namespace().clone_into(&mut target.namespace);
-                } else if application.is_module() && !application.may_enter(&target.namespace) {
+                } else if dns_label("namespace", &target.namespace).is_err() {
                     let why = "metadata.namespace is not the name of a namespace".to_owned();
                     return Err(problem(
                         "BadManifest",
@@ -234,7 +265,7 @@ impl Judge<'_> {
                         why,
                         "use at most 63 lower-case letters, digits and '-'",
                     ));
-                } else if !application.may_enter(&target.namespace) {
+                } else if !application.may_enter(&target.namespace) && !(self.outside_allowed)(&target) {
                     let own = application.namespace();
                     let why = format!("an application may only have objects in its namespace '{own}'");
                     return Err(problem("ForeignNamespace", target.to_string(), why, "leave metadata.namespace out"));
@@ -243,7 +274,7 @@ impl Judge<'_> {
             Scope::Cluster => {
                 // Charts often write the namespace everywhere; the API server would refuse it here.
                 target.namespace.clear();
-                if !(self.cluster_allowed)(&target) {
+                if !(self.outside_allowed)(&target) {
                     let kind = &target.gvk.kind;
                     let hint = format!("grant the package '{kind}' in the whole cluster, or leave the object out");
                     let why = "the kind is cluster-scoped".to_owned();
@@ -251,10 +282,10 @@ impl Judge<'_> {
                 }
             }
         }
-        // The version does not tell objects apart: the API server has one object under all its versions.
-        if let Some(first) = self.seen.insert(key_of(&target), source.to_owned()) {
+        if let Some(first) = self.in_crds.get(&key_of(&target)) {
             let why = format!("the object is also in {first}");
-            return Err(problem("DuplicateObject", target.to_string(), why, "render each object once"));
+            let hint = "keep the CRD either in crds/ or in templates/";
+            return Err(problem("DuplicateObject", target.to_string(), why, hint));
         }
         Ok(target)
     }
@@ -263,6 +294,7 @@ impl Judge<'_> {
 /// API group of the host's own kinds.
 const HOST_GROUP: &str = "deckhouse.io";
 
+/// The version does not tell objects apart: the API server has one object under all its versions.
 fn key_of(target: &ObjectRef) -> (String, String, String, String) {
     let ObjectRef { gvk, namespace, name } = target;
     (gvk.group.clone(), gvk.kind.clone(), namespace.clone(), name.clone())
@@ -436,7 +468,7 @@ fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
 /// Puts our labels on the metadata of the object itself, never on templates inside it.
 fn stamp(object: &mut Value, target: &ObjectRef, input: &PlanInput<'_>, maintenance: bool) -> Result<(), String> {
     let metadata = metadata_of(object)?;
-    if target.namespace.is_empty() {
+    if !input.application.may_enter(&target.namespace) {
         let annotations = text_map(metadata, "annotations")?;
         annotations.insert(APPLICATION_ANNOTATION.to_owned(), input.application.to_string().into());
     }

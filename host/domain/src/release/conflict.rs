@@ -60,7 +60,8 @@ pub fn read(text: &str) -> Result<Vec<Rule>, Failure> {
     let bad = |message: String, hint: &str| Failure::new("BadFieldConflicts", message).hint(hint.to_owned());
     let document: Value = match text.trim() {
         "" => Value::Null,
-        text => serde_saphyr::from_str(text).map_err(|error| bad(error.to_string(), "write a YAML list"))?,
+        text => barbless_yaml::from_str(text, serde_saphyr::Options::default())
+            .map_err(|error| bad(error.to_string(), "write a YAML list"))?,
     };
     rules(&document).map_err(|error| bad(error.to_string(), error.hint()))
 }

@@ -156,6 +156,20 @@ pub fn sort_hooks(hooks: &mut [HelmHook]) {
 }
 
 impl HelmHook {
+    /// What tells hooks apart. Several can have one name if they run at different times.
+    pub(super) fn key(&self) -> (&ObjectRef, &BTreeSet<HookEvent>, i32) {
+        (&self.target, &self.events, self.weight)
+    }
+
+    /// Whether the cleanup of this hook deletes a release object of the same name after it was applied.
+    #[must_use]
+    pub fn deletes_after_apply(&self, object: &ObjectRef) -> bool {
+        let later = [HookEvent::PostInstall, HookEvent::PostUpgrade, HookEvent::PostRollback];
+        self.target == *object
+            && self.delete_policies.contains(&DeletePolicy::HookSucceeded)
+            && later.iter().any(|event| self.events.contains(event))
+    }
+
     /// Whether the hook ends only when what it runs has ended: a Job or a Pod. Everything else is done once it is applied.
     #[must_use]
     pub fn runs_once(&self) -> bool {

@@ -220,7 +220,6 @@ fn everything_that_is_wrong_is_reported_at_once() {
     assert_eq!(
         got,
         [
-            ("templates/1.yaml", "DuplicateObject"),
             ("templates/2.yaml", "BadManifest"),
             ("templates/3.yaml", "BadManifest"),
             ("templates/4.yaml", "BadManifest"),
@@ -278,15 +277,15 @@ fn a_package_cannot_bring_what_the_host_believes() {
 
 #[test]
 fn versions_of_one_kind_are_duplicates_of_each_other() {
-    let refused = plan_of(
+    let plan = plan_of(
         vec![
             object("autoscaling/v1", "HorizontalPodAutoscaler", "a"),
             object("autoscaling/v2", "HorizontalPodAutoscaler", "a"),
         ],
         &[],
     )
-    .expect_err("refused");
-    assert_eq!(refused.reason(), "DuplicateObject");
+    .expect("a plan");
+    assert_eq!(plan.objects().map(|it| it.target.gvk.version.as_str()).collect::<Vec<_>>(), ["v2"]);
 }
 
 #[test]

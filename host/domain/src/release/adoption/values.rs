@@ -1,0 +1,69 @@
+//! The values stored with a Helm release, as a layer between `values.yaml` and `spec.settings`.
+
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+
+use crate::package::Package;
+use crate::values::merge;
+
+/// The package and the settings from which the values of an adopted release are computed.
+///
+/// Helm lets a user override any value, while a package accepts only the settings that it declares. The other stored values
+/// therefore replace those of `values.yaml`.
+#[must_use]
+pub fn with_helm_values(package: &Arc<Package>, settings: Value, stored: &Map<String, Value>) -> (Arc<Package>, Value) {
+    let mut package = Arc::clone(package);
+    if stored.is_empty() {
+        return (package, settings);
+    }
+    let mut merged = Map::new();
+    if package.uses_helm_values() {
+        merged.clone_from(stored);
+    } else {
+        let is_setting =
+            |key: &String| package.settings_schema.as_ref().is_some_and(|it| it.properties().contains(key));
+        let declared = stored.clone().into_iter().filter(|(key, _)| is_setting(key)).collect();
+        merge_patch(&mut merged, &declared);
+        merge_patch(&mut Arc::make_mut(&mut package).static_values, stored);
+    }
+    let mut merged = Value::Object(merged);
+    if !settings.is_null() {
+        merge(&mut merged, &settings);
+    }
+    (package, merged)
+}
+
+/// Merges maps; a null removes the key.
+fn merge_patch(target: &mut Map<String, Value>, patch: &Map<String, Value>) {
+    for (key, value) in patch {
+        let merged = match (target.remove(key), value) {
+            (_, Value::Null) => continue,
+            (old, Value::Object(inner)) => {
+                let mut map = if let Some(Value::Object(map)) = old { map } else { Map::new() };
+                merge_patch(&mut map, inner);
+                Value::Object(map)
+            }
+            _ => value.clone(),
+        };
+        target.insert(key.clone(), merged);
+    }
+}
+
+/// The effective settings without what only the Helm release supplied. Helm keeps its values in a Secret, so they must not
+/// appear in the status of the application. `given` is `spec.settings`.
+#[must_use]
+pub fn without_helm_values(effective: &Value, given: &Value, stored: &Map<String, Value>) -> Value {
+    let Some(members) = effective.as_object() else { return effective.clone() };
+    let shown = members.iter().filter_map(|(key, value)| {
+        let value = match stored.get(key) {
+            None => value.clone(),
+            Some(_) if given.get(key) == Some(value) => value.clone(),
+            Some(Value::Object(inner)) if value.is_object() => Some(without_helm_values(value, &given[key], inner))
+                .filter(|rest| rest.as_object().is_some_and(|rest| !rest.is_empty()))?,
+            Some(_) => return None,
+        };
+        Some((key.clone(), value))
+    });
+    shown.collect()
+}

@@ -1,0 +1,133 @@
+//! Adoption of a Helm release by the loop of an application.
+
+use barbless_domain::package::PackageSource;
+use barbless_domain::request::{TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use serde_json::{Value, json};
+
+use super::chart::{Object, config_map, deployment, job, secret};
+use super::helm_secret;
+use super::identity::restart;
+use super::site::{pack, unpack};
+use crate::world::{Running, World, nothing, package};
+
+const PASSWORD: &str = "from-helm-values";
+
+fn web(name: &str, checksum: &str, random: &str) -> Object {
+    deployment(name).set("/spec/template/metadata/annotations", json!({"checksum/secret": checksum, "roll": random}))
+}
+
+fn login(password: &str) -> Object {
+    secret("login").set("/stringData", json!({"password": password}))
+}
+
+fn templates() -> Vec<Object> {
+    let web = web("{{ .Release.Name }}", "{{ sha256sum .Values.auth.password }}", "{{ randAlpha 8 }}");
+    vec![web, login("{{ .Values.auth.password }}")]
+}
+
+fn bare() -> PackageSource {
+    PackageSource::new().with("Chart.yaml", "apiVersion: v2\nname: t\nversion: 1.0.0\n")
+}
+
+/// Installs what Helm made of [`templates`], and `more`.
+async fn helm_install(more: &[Object]) -> World {
+    let world = World::new().await;
+    let objects = [&[web("r", "0123abcd", "earlier"), login(PASSWORD)], more].concat();
+    let mut record = helm_secret(world.namespace(), 1, "deployed", &objects.iter().collect::<Vec<_>>());
+    let mut release = unpack(&record.0);
+    release["config"] = json!({"auth": {"password": PASSWORD}});
+    release["chart"]["metadata"]["version"] = json!("1.0.0");
+    record.0["data"]["release"] = pack(&release).into();
+    for object in objects.into_iter().chain([record]) {
+        let object = object.label("app.kubernetes.io/managed-by", "Helm").note("meta.helm.sh/release-name", "r");
+        let object = object.note("meta.helm.sh/release-namespace", world.namespace());
+        world.cluster.apply_object("helm", world.namespace(), &object.0).await.unwrap();
+    }
+    world
+}
+
+async fn adopt(world: &World, source: PackageSource, templates: &[Object]) -> Running {
+    let documents: Vec<_> = templates.iter().map(|it| format!("{:#}", it.0)).collect();
+    let source =
+        source.with("values.yaml", "auth: {password: default}").with("templates/a.yaml", &documents.join("\n---\n"));
+    let app = world.install("r", source, nothing()).await;
+    assert_eq!(app.failure().await.reason, "ReleaseOfHelm");
+    world.cluster.annotate_application(&app.id, TAKE_OVER, Some("true")).await.unwrap();
+    app.wait("asked to adopt", |app| app.desired().is_some_and(|it| it.take_over)).await;
+    app
+}
+
+async fn pod_annotations(app: &Running) -> Value {
+    app.object("apps/v1", "Deployment", "r").await.unwrap()["spec"]["template"]["metadata"]["annotations"].clone()
+}
+
+async fn assert_undisturbed(app: &Running) {
+    assert_eq!(pod_annotations(app).await, json!({"checksum/secret": "0123abcd", "roll": "earlier"}));
+    assert_eq!(app.object("v1", "Secret", "login").await.unwrap()["data"]["password"], "ZnJvbS1oZWxtLXZhbHVlcw==");
+    let application = app.object("deckhouse.io/v1alpha1", "Application", "r").await.unwrap();
+    assert!(!application.to_string().contains(PASSWORD), "{application:#}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_values_and_pods_stay_until_a_setting_changes_them() {
+    let world = helm_install(&[]).await;
+    let app = adopt(&world, bare(), &[templates(), vec![job("migrate").hook("pre-upgrade")]].concat()).await;
+    app.ready().await;
+    assert_undisturbed(&app).await;
+    assert_eq!(app.object("batch/v1", "Job", "migrate").await, None);
+
+    world.cluster.annotate_application(&app.id, TAKE_OVER, None).await.unwrap();
+    app.change(json!({"auth": {"user": "reader"}})).await;
+    let app = restart(app).await;
+    app.ready().await;
+    assert_undisturbed(&app).await;
+
+    app.change(json!({"auth": {"password": "a"}})).await;
+    app.wait("changed", |app| app.is_idle() && app.status().observed_generation == 3).await;
+    assert_eq!(app.object("v1", "Secret", "login").await.unwrap()["data"]["password"], "YQ==");
+    assert_ne!(pod_annotations(&app).await["checksum/secret"], "0123abcd");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_package_keeps_helm_values_that_are_none_of_its_settings() {
+    let app = adopt(&helm_install(&[]).await, package("t"), &templates()).await;
+    app.ready().await;
+    assert_undisturbed(&app).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disruptive_adoption_shows_the_difference_and_waits_for_consent() {
+    let token = secret("token").set("/stringData", json!({"old": PASSWORD}));
+    let world = helm_install(&[config_map("dropped"), token]).await;
+    let web = deployment("r").set("/spec/template/spec/containers/0/image", json!("newer"));
+    let app = adopt(&world, bare(), &[web, login("{{ randAlpha 9 }}"), secret("token")]).await;
+    let failure = app.failure().await;
+    assert_eq!(failure.reason, "AdoptionBlocked", "{failure:?}");
+    for part in [
+        "dropped: would be deleted",
+        "login: .data.password would be replaced",
+        "token: .data.old would be removed",
+        ".spec.template.metadata.annotations would be removed",
+        r#"image would change from "i" to "newer""#,
+    ] {
+        assert!(failure.message.contains(part), "{part}: {failure:?}");
+    }
+    assert_undisturbed(&app).await;
+    assert!(world.cluster.release_history(&app.id).await.unwrap().is_empty(), "the release is still Helm's");
+
+    world.cluster.annotate_application(&app.id, TAKE_OVER_ALLOW_CHANGES, Some("true")).await.unwrap();
+    app.ready().await;
+    assert_eq!(app.object("v1", "ConfigMap", "dropped").await, None);
+    assert_eq!(app.object("v1", "Secret", "token").await.unwrap()["data"]["old"], Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_immutable_field_blocks_the_adoption_and_deleting_the_application_leaves_the_release() {
+    let world = helm_install(&[]).await;
+    let app = adopt(&world, bare(), &[deployment("other").set("/metadata/name", json!("r")), login(PASSWORD)]).await;
+    let failure = app.failure().await;
+    assert!(failure.message.contains("immutable") && failure.message.contains(".spec.selector"), "{failure:?}");
+    assert_undisturbed(&app).await;
+    app.delete().await;
+    assert!(app.object("apps/v1", "Deployment", "r").await.is_some());
+}
