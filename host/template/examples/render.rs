@@ -5,6 +5,8 @@
 //! release), `hooks` (what follows them in the output of `helm template`) and `notes`, or `error` (Helm's words) and `code`.
 //!
 //! With `"rounds": n` the chart is read and rendered so many times, after once to warm up, and the answer has `cpu_seconds`.
+//!
+//! With arguments, `render CHART [VALUES.yaml]` prints what `helm template demo CHART -n shop` prints, with a new seed.
 
 use std::{
     collections::BTreeMap,
@@ -13,13 +15,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use barbless_template::{Error, Files, Input, Rendered, RenderedFile, render, render_files};
+use barbless_template::{Error, Files, Input, Rendered, RenderedFile, Shown, read_values, render, render_files};
 use serde_json::{Value, json};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
 fn main() -> io::Result<()> {
     let mut out = io::stdout().lock();
+    let mut args = std::env::args().skip(1);
+    if let Some(chart) = args.next() {
+        return out.write_all(template(&chart, args.next())?.as_bytes());
+    }
     for line in io::stdin().lock().lines() {
         let job: Value = serde_json::from_str(&line?)?;
         let mut answer = match job["rounds"].as_u64() {
@@ -31,6 +37,19 @@ fn main() -> io::Result<()> {
         out.flush()?;
     }
     Ok(())
+}
+
+fn template(chart: &str, values: Option<String>) -> io::Result<String> {
+    let mut files = Files::default();
+    read(Path::new(chart), "", &mut files.0)?;
+    let mut input = Input::first(&files, "demo", "shop");
+    input.seed[..4].copy_from_slice(&std::process::id().to_le_bytes());
+    if let Some(path) = values {
+        input.values =
+            read_values(&path, &std::fs::read_to_string(&path)?, &input.limits).map_err(io::Error::other)?.into();
+    }
+    let rendered = render(&input).map_err(|error| io::Error::other(error.helm()))?;
+    rendered.helm_template(&Shown::default()).map_err(io::Error::other)
 }
 
 fn timed(job: &Value, rounds: u64) -> io::Result<Value> {

@@ -18,7 +18,7 @@ use serde_json::{Map, Value as Json};
 pub use archive::unpack;
 pub use ignore::IgnoreRules;
 pub use load::read_values;
-pub(crate) use load::{decode, is_crd};
+pub(crate) use load::{decode, is_crd, without_bom};
 #[cfg(test)]
 pub(crate) use tests::tar_of;
 
@@ -28,6 +28,7 @@ use crate::{
     object::Object,
     render::{self, Input, Plan, Template},
     set,
+    string::ByteString,
     value::{Map as ValueMap, MapKind, Value},
 };
 
@@ -39,9 +40,9 @@ struct Chart {
     /// `values.schema.json`.
     schema: Option<String>,
     /// Path below the chart and text.
-    templates: Vec<(String, String)>,
+    templates: Vec<(String, ByteString)>,
     /// What `.Files` shows.
-    files: BTreeMap<Rc<str>, Rc<[u8]>>,
+    files: BTreeMap<ByteString, Rc<[u8]>>,
     crds: Vec<(String, String)>,
     children: Vec<Self>,
 }
@@ -196,14 +197,14 @@ fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roo
             ("Subcharts", subcharts),
             ("Values", values.clone()),
         ]
-        .map(|(name, value)| (Rc::from(name), value))
+        .map(|(name, value)| (ByteString::from(name), value))
         .into(),
     );
     if let Value::Map(dot) = &dot {
         for (name, value) in &roots.extra {
             match (name.as_str(), dot.get("Chart")) {
                 ("Chart", Some(Value::Map(chart))) => merge_fields(&chart, value),
-                _ => dot.set(name, value.clone()),
+                _ => dot.set(name.as_str(), value.clone()),
             }
         }
     }
@@ -235,7 +236,7 @@ fn definitions(chart: &Chart, path: &str, into: &mut Vec<(String, String)>) {
 
 fn merge_fields(chart: &ValueMap, fields: &Value) {
     if let Value::Map(fields) = fields {
-        fields.pairs().into_iter().for_each(|(name, value)| chart.set(&name, value));
+        fields.pairs().into_iter().for_each(|(name, value)| chart.set(name, value));
     }
 }
 
@@ -249,7 +250,7 @@ fn chart_value(chart: &Chart, is_root: bool) -> Value {
         Value::strings(items.iter().map(load::sanitized))
     };
     let annotations = raw.get("annotations").and_then(Json::as_object).cloned().unwrap_or_default();
-    let annotations = annotations.iter().map(|(k, v)| (Rc::from(k.as_str()), Value::str(load::text_of(v))));
+    let annotations = annotations.iter().map(|(k, v)| (ByteString::from(k.as_str()), Value::str(load::text_of(v))));
     let maintainers = raw.get("maintainers").and_then(Json::as_array).cloned().unwrap_or_default();
     let maintainers = maintainers.iter().map(|person| {
         let field = |key: &str| Value::str(person.get(key).map(load::sanitized).unwrap_or_default());

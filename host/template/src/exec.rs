@@ -11,6 +11,7 @@ mod tests;
 
 use std::{collections::HashMap, fmt, rc::Rc};
 
+use bstr::ByteSlice as _;
 pub(crate) use fault::{Cause, ExecError, Fault};
 pub(crate) use run::{DEPTH_MAX, Run};
 
@@ -20,11 +21,16 @@ use crate::{
     limits::Limit,
     object::Object,
     parse::ast::{Branch, Command, Expr, Node, Number, Pipe, Tree},
+    string::ByteString,
     value::Value,
 };
 
 /// What an undefined value prints as; Helm removes it from its output.
 pub(crate) const NO_VALUE: &str = "<no value>";
+
+pub(crate) fn without_no_value(text: &[u8]) -> ByteString {
+    text.replace(NO_VALUE, "").into()
+}
 
 /// The named templates that can call each other.
 #[derive(Clone, Default)]
@@ -111,7 +117,7 @@ pub(crate) fn execute(
     set: &Templates,
     tree: &Tree,
     dot: Value,
-    out: &mut String,
+    out: &mut Vec<u8>,
 ) -> Result<(), Box<ExecError>> {
     let dot = Operand::of(dot);
     State { run, set, tree, vars: vec![("$", dot.clone())], at: None, out }.template(&dot)
@@ -123,7 +129,7 @@ struct State<'s, 't, 'r> {
     tree: &'t Tree,
     vars: Vec<(&'t str, Operand)>,
     at: Option<At<'t>>,
-    out: &'s mut String,
+    out: &'s mut Vec<u8>,
 }
 
 impl<'t> State<'_, 't, '_> {
@@ -165,10 +171,11 @@ impl<'t> State<'_, 't, '_> {
         self.deeper(|state| state.list(dot, &tree.root)).map(|_| ())
     }
 
-    fn write(&mut self, text: &str) -> Exec<()> {
+    fn write(&mut self, text: impl AsRef<[u8]>) -> Exec<()> {
+        let text = text.as_ref();
         let result = self.run.output(text.len());
         self.check(result)?;
-        self.out.push_str(text);
+        self.out.extend_from_slice(text);
         Ok(())
     }
 
@@ -225,10 +232,7 @@ impl<'t> State<'_, 't, '_> {
     fn print(&mut self, value: &Value) -> Exec<()> {
         match value {
             Value::Nil => self.write(NO_VALUE),
-            Value::Str(text) => {
-                let text = text.clone();
-                self.write(&text)
-            }
+            Value::Str(text) => self.write(text),
             value => match gofmt::display(value) {
                 Some(text) => self.write(&text),
                 None => self.fail(Cause::Limit(Limit::StringSize)),

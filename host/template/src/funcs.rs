@@ -20,11 +20,12 @@ pub(crate) mod semver;
 mod tests;
 mod text;
 
-use std::{collections::HashMap, rc::Rc, sync::LazyLock};
+use std::{collections::HashMap, sync::LazyLock};
 
 use crate::{
     exec::{Fault, Run, Templates},
     limits::Limit,
+    string::ByteString,
     value::Value,
 };
 
@@ -90,9 +91,16 @@ pub(crate) fn exists(name: &str) -> bool {
 
 impl Call<'_, '_> {
     /// A string result, accounted for.
-    pub(crate) fn text(&mut self, text: impl Into<Rc<str>>) -> Answer {
+    pub(crate) fn text(&mut self, text: impl Into<ByteString>) -> Answer {
         let text = text.into();
         self.run.string(text.len())?;
+        self.run.allocate(text.view_size())?;
+        Ok(Value::Str(text))
+    }
+
+    /// A string result whose bytes are already accounted for.
+    pub(crate) fn output(&mut self, text: ByteString) -> Answer {
+        self.run.allocate(text.view_size())?;
         Ok(Value::Str(text))
     }
 
@@ -102,9 +110,9 @@ impl Call<'_, '_> {
         Ok(Value::list(items))
     }
 
-    pub(crate) fn strings(&mut self, items: Vec<String>) -> Answer {
+    pub(crate) fn strings(&mut self, items: Vec<ByteString>) -> Answer {
         self.run.items(items.len())?;
-        self.run.allocate(items.iter().map(String::len).sum())?;
+        self.run.allocate(items.iter().map(|item| item.len() + item.view_size()).sum())?;
         Ok(Value::strings(items))
     }
 
@@ -116,24 +124,34 @@ impl Call<'_, '_> {
     }
 
     /// `%v`, or an error for values that are too large to print.
-    pub(crate) fn display(&mut self, value: &Value) -> Result<String, Fault> {
+    pub(crate) fn display(&mut self, value: &Value) -> Result<ByteString, Fault> {
         let text = crate::gofmt::display(value).ok_or(Limit::StringSize)?;
         self.run.string(text.len())?;
         Ok(text)
     }
 
     /// sprig's `strval`.
-    pub(crate) fn strval(&mut self, value: &Value) -> Result<String, Fault> {
+    pub(crate) fn strval(&mut self, value: &Value) -> Result<ByteString, Fault> {
         match value {
-            Value::Str(text) => Ok(text.to_string()),
-            Value::Bytes(bytes) => Ok(String::from_utf8_lossy(bytes).into_owned()),
-            Value::Object(object) => Ok(object.display_inside()),
+            Value::Str(text) => Ok(text.clone()),
+            Value::Bytes(bytes) => Ok(ByteString::from(&**bytes)),
+            Value::Object(object) => Ok(object.display_inside().into()),
             other => self.display(other),
         }
     }
 }
 
-/// The text of a string argument. The signature has checked the type already.
+/// A string argument.
+pub(crate) fn string(args: &[Value], i: usize) -> ByteString {
+    if let Some(Value::Str(text)) = args.get(i) { text.clone() } else { ByteString::default() }
+}
+
+/// The bytes of a string argument.
+pub(crate) fn bytes(args: &[Value], i: usize) -> &[u8] {
+    if let Some(Value::Str(text)) = args.get(i) { text.as_bytes() } else { &[] }
+}
+
+/// The characters of a string argument, with U+FFFD for invalid bytes. The signature has checked the type already.
 pub(crate) fn s(args: &[Value], i: usize) -> &str {
     if let Some(Value::Str(text)) = args.get(i) { text } else { "" }
 }

@@ -3,30 +3,46 @@
 mod hex_float;
 mod printf;
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, io::Write as _};
 
+use bstr::{ByteSlice as _, ByteVec as _};
 pub(crate) use printf::{print, printf, println};
 
-use crate::value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value};
+use crate::{
+    string::{ByteString, runes},
+    value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
+};
 
 /// `strconv.Quote`.
 pub(crate) fn quote(text: &str) -> String {
-    quote_with(text, '"')
+    quote_bytes(text.as_bytes())
+}
+
+/// `strconv.Quote` of a string that need not be UTF-8.
+pub(crate) fn quote_bytes(text: &[u8]) -> String {
+    quoted(text, '"', is_printable)
 }
 
 /// With escapes for everything that is not ASCII.
-pub(crate) fn quote_ascii(text: &str) -> String {
+pub(crate) fn quote_ascii(text: &[u8]) -> String {
     quoted(text, '"', |c| c.is_ascii() && is_printable(c))
 }
 
 pub(crate) fn quote_with(text: &str, delim: char) -> String {
-    quoted(text, delim, is_printable)
+    quoted(text.as_bytes(), delim, is_printable)
 }
 
-fn quoted(text: &str, delim: char, shown: fn(char) -> bool) -> String {
+fn quoted(text: &[u8], delim: char, shown: fn(char) -> bool) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push(delim);
-    for c in text.chars() {
+    for rune in runes(text) {
+        let c = match rune {
+            Ok(c) => c,
+            Err(byte) => {
+                let _ = write!(out, "\\x{byte:02x}");
+                continue;
+            }
+        };
         match c {
             c if c == delim || c == '\\' => {
                 out.push('\\');
@@ -55,23 +71,19 @@ fn quoted(text: &str, delim: char, shown: fn(char) -> bool) -> String {
     out
 }
 
-/// An approximation of `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
+/// `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
 pub(crate) fn is_printable(c: char) -> bool {
-    c == ' '
-        || !(c.is_control()
-            || c.is_whitespace()
-            || matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..='\u{fffb}'))
+    // The standard library escapes the same categories, provided that the character is not the first of its string.
+    matches!(c, ' '..='~') || (!c.is_ascii() && format!(" {c}").escape_debug().nth(1) == Some(c))
 }
 
 /// `strconv.Unquote` of a double-quoted or raw string.
-pub(crate) fn unquote(text: &str) -> Option<String> {
-    if let Some(inner) = text.strip_prefix('`').and_then(|t| t.strip_suffix('`')) {
-        return Some(inner.replace('\r', ""));
+pub(crate) fn unquote(text: &[u8]) -> Option<Vec<u8>> {
+    match text {
+        [b'`', inner @ .., b'`'] => Some(inner.replace("\r", "")),
+        [b'"', inner @ .., b'"'] => unescape(&ByteString::from(inner), '"'),
+        _ => None,
     }
-    let inner = text.strip_prefix('"')?.strip_suffix('"')?;
-    let bytes = unescape(inner, '"')?;
-    // `\xff` makes strings that are not UTF-8 in Go; ours always are.
-    Some(String::from_utf8(bytes).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
 }
 
 /// The code point of a character constant such as `'a'` or `'\n'`.
@@ -232,13 +244,13 @@ pub(crate) fn float(f: f64) -> String {
 }
 
 /// `fmt.Sprint` of one value (`%v`). `None` if it nests too deep.
-pub(crate) fn display(value: &Value) -> Option<String> {
-    let mut out = String::new();
-    write_value(&mut out, value, 0).then_some(out)
+pub(crate) fn display(value: &Value) -> Option<ByteString> {
+    let mut out = Vec::new();
+    write_value(&mut out, value, 0).then(|| out.into())
 }
 
 /// Writes `%v`; `false` if the value nests too deep.
-pub(crate) fn write_value(out: &mut String, value: &Value, depth: usize) -> bool {
+pub(crate) fn write_value(out: &mut Vec<u8>, value: &Value, depth: usize) -> bool {
     if depth > VALUE_DEPTH_MAX || out.len() > VALUE_TEXT_MAX {
         return false;
     }
@@ -248,42 +260,42 @@ pub(crate) fn write_value(out: &mut String, value: &Value, depth: usize) -> bool
         Value::Int(i) | Value::Int64(i) => {
             let _ = write!(out, "{i}");
         }
-        Value::Float(f) => out.push_str(&float(*f)),
+        Value::Float(f) => out.push_str(float(*f)),
         Value::Str(s) => out.push_str(s),
         Value::Bytes(bytes) => {
-            out.push('[');
+            out.push(b'[');
             for (i, byte) in bytes.iter().enumerate() {
                 let _ = write!(out, "{}{byte}", if i > 0 { " " } else { "" });
             }
-            out.push(']');
+            out.push(b']');
         }
         Value::List(list) => {
-            out.push('[');
+            out.push(b'[');
             for (i, item) in list.items.iter().enumerate() {
                 if i > 0 {
-                    out.push(' ');
+                    out.push(b' ');
                 }
                 if !write_value(out, item, depth + 1) {
                     return false;
                 }
             }
-            out.push(']');
+            out.push(b']');
         }
         Value::Map(map) => {
             out.push_str("map[");
             for (i, (key, item)) in map.pairs().iter().enumerate() {
                 if i > 0 {
-                    out.push(' ');
+                    out.push(b' ');
                 }
                 out.push_str(key);
-                out.push(':');
+                out.push(b':');
                 if !write_value(out, item, depth + 1) {
                     return false;
                 }
             }
-            out.push(']');
+            out.push(b']');
         }
-        Value::Object(object) => out.push_str(&if depth == 0 { object.display() } else { object.display_inside() }),
+        Value::Object(object) => out.push_str(if depth == 0 { object.display() } else { object.display_inside() }),
     }
     true
 }

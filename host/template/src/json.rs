@@ -2,7 +2,10 @@
 
 use std::fmt::Write as _;
 
-use crate::value::{Elem, VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value};
+use crate::{
+    string::{ByteString, runes},
+    value::{Elem, VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
+};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Style {
@@ -104,9 +107,13 @@ pub(crate) fn number(f: f64) -> Result<String, EncodeError> {
     Ok(format!("{f}"))
 }
 
-pub(crate) fn string(out: &mut String, text: &str, escape_html: bool) {
+pub(crate) fn string(out: &mut String, text: &ByteString, escape_html: bool) {
     out.push('"');
-    for c in text.chars() {
+    for rune in runes(text.as_bytes()) {
+        let Ok(c) = rune else {
+            out.push_str("\\ufffd");
+            continue;
+        };
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),

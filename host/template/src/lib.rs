@@ -7,6 +7,8 @@
 //! Templates are not trusted. Every render has a budget ([`Limits`]); exceeding it is an [`Error`] with a code, never a
 //! panic, an abort or an endless loop. Where Helm and this crate differ, it is written at the place that differs.
 
+#![allow(clippy::mutable_key_type, reason = "the cache in `ByteString` affects neither its order nor its hash")]
+
 mod chart;
 mod error;
 mod exec;
@@ -20,6 +22,7 @@ mod options;
 mod parse;
 mod render;
 mod set;
+mod string;
 mod template_output;
 #[cfg(test)]
 mod tests;

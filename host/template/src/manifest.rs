@@ -258,6 +258,32 @@ pub(crate) fn parse(source: &str, text: &str, nodes: usize) -> Result<Vec<(Strin
     Ok(parsed)
 }
 
+/// What precedes the first byte that is not UTF-8, and go-yaml's message about it.
+pub(crate) fn invalid_utf8(text: &[u8]) -> Option<(&[u8], &'static str)> {
+    let invalid = str::from_utf8(text).err()?;
+    let (before, rest) = text.split_at(invalid.valid_up_to());
+    let reason = match rest[0].leading_ones() as usize {
+        width @ 2..=4 if width > rest.len() => "incomplete UTF-8 octet sequence",
+        2..=4 => "invalid trailing UTF-8 octet",
+        _ => "invalid leading UTF-8 octet",
+    };
+    Some((before, reason))
+}
+
+/// Refuses the output of a template if bytes that are not UTF-8 would reach an object. In a comment they are harmless.
+pub(crate) fn check_utf8(source: &str, output: &[u8], manifests: &[Manifest]) -> Result<(), Error> {
+    let Some((before, reason)) = invalid_utf8(output) else { return Ok(()) };
+    let mut own = manifests.iter().filter(|manifest| manifest.source == source);
+    if !own.any(|manifest| manifest.object.to_string().contains(char::REPLACEMENT_CHARACTER)) {
+        return Ok(());
+    }
+    let mut error = Error::chart(source, format!("the rendered text is not YAML: {reason}"))
+        .with_hint("encode binary data with b64enc; trunc and substr count bytes and can split a character");
+    error.detail.helm = format!("YAML parse error on {source}: error converting YAML to JSON: yaml: {reason}");
+    let (line, column) = crate::parse::ast::position(&String::from_utf8_lossy(before), before.len());
+    Err(Error { kind: Kind::Manifest, line, column: column + 1, ..error })
+}
+
 /// Parsed documents of all files, in Helm's order: `release` is what an installation applies, hooks are apart.
 pub(crate) struct Sorted {
     pub(crate) manifests: Vec<Manifest>,

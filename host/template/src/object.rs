@@ -8,12 +8,13 @@ use std::{
 use crate::{
     exec::Fault,
     funcs::{Call, date::Time, semver::Version},
+    string::ByteString,
     value::{MapKind, Value},
 };
 
 pub(crate) enum Object {
     /// `.Files` and what `Glob` makes of it.
-    Files(BTreeMap<Rc<str>, Rc<[u8]>>),
+    Files(BTreeMap<ByteString, Rc<[u8]>>),
     Capabilities {
         kube: Value,
         apis: Value,
@@ -113,7 +114,7 @@ impl Object {
     /// `%v` where the object is a field or an argument, so that pointer methods are out of reach.
     pub(crate) fn display_inside(&self) -> String {
         match self {
-            Self::Files(_) => crate::gofmt::display(&self.plain()).unwrap_or_default(),
+            Self::Files(_) => crate::gofmt::display(&self.plain()).unwrap_or_default().to_string(),
             Self::Capabilities { .. } => "&{capabilities}".into(),
             Self::KubeVersion { version, major, minor } => format!("{{{version} {version} {major} {minor}}}"),
             Self::ApiVersions(set) => format!("[{}]", set.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
@@ -177,7 +178,9 @@ impl Object {
                 "Get" | "GetBytes" | "Lines" | "Glob" => method("s"),
                 "AsConfig" | "AsSecrets" => method(""),
                 name => Some(Member::Field(
-                    files.get(name).map_or_else(|| Value::Bytes(Rc::from([])), |bytes| Value::Bytes(bytes.clone())),
+                    files
+                        .get(name.as_bytes())
+                        .map_or_else(|| Value::Bytes(Rc::from([])), |bytes| Value::Bytes(bytes.clone())),
                 )),
             },
             Self::Capabilities { kube, apis, helm } => match name {
@@ -247,22 +250,20 @@ impl Object {
 }
 
 fn file_method(
-    files: &BTreeMap<Rc<str>, Rc<[u8]>>,
+    files: &BTreeMap<ByteString, Rc<[u8]>>,
     name: &str,
     call: &mut Call<'_, '_>,
     arg: &Value,
 ) -> Option<Result<Value, Fault>> {
-    let path = if let Value::Str(path) = arg { path.clone() } else { Rc::from("") };
+    let path = if let Value::Str(path) = arg { path.clone() } else { ByteString::from("") };
     let content = files.get(&path);
-    let text = || content.map(|bytes| String::from_utf8_lossy(bytes).into_owned()).unwrap_or_default();
+    let bytes = content.map_or(&[][..], |bytes| bytes);
     Some(match name {
-        "Get" => Ok(Value::str(text())),
+        "Get" => call.run.allocate(bytes.len()).map_err(Fault::from).and_then(|()| call.output(bytes.into())),
         "GetBytes" => Ok(content.map_or_else(|| Value::Bytes(Rc::from([])), |bytes| Value::Bytes(bytes.clone()))),
-        "Lines" => {
-            let text = text();
-            let text = text.strip_suffix('\n').unwrap_or(&text);
-            Ok(if text.is_empty() { Value::strings::<&str>([]) } else { Value::strings(text.split('\n')) })
-        }
+        "Lines" if bytes.is_empty() => call.strings(Vec::new()),
+        "Lines" => call
+            .strings(bytes.strip_suffix(b"\n").unwrap_or(bytes).split(|byte| *byte == b'\n').map(Into::into).collect()),
         "Glob" => match call.glob(&path) {
             Ok(Some(pattern)) => {
                 let found = files.iter().filter(|(path, _)| pattern.is_match(path));
@@ -278,14 +279,11 @@ fn file_method(
             for (path, bytes) in files {
                 let base = path.rsplit('/').next().unwrap_or(path);
                 let text = if name == "AsConfig" {
-                    String::from_utf8_lossy(bytes).into_owned()
+                    Value::str(&**bytes)
                 } else {
-                    base64::engine::general_purpose::STANDARD.encode(bytes)
+                    Value::str(base64::engine::general_purpose::STANDARD.encode(bytes))
                 };
-                entries.insert(Rc::from(base), Value::str(text));
-            }
-            if entries.is_empty() {
-                return Some(Ok(Value::str("")));
+                entries.insert(ByteString::from(base), text);
             }
             crate::funcs::encode::yaml_text(call, &Value::map_of(MapKind::Str, entries))
         }

@@ -14,6 +14,8 @@ use std::{collections::HashMap, rc::Rc};
 use ast::{Branch, Command, Expr, Node, Pipe, Tree};
 use lexer::{Kind, Token};
 
+use crate::string::ByteString;
+
 /// Why a text is not a template. `message` is Go's, without the `template: file:line: ` prefix.
 #[derive(Debug)]
 pub(crate) struct ParseError {
@@ -37,7 +39,7 @@ type Parsed<T> = Result<T, ParseError>;
 /// `nesting` bounds blocks and parentheses inside each other; `is_function` says which names can be called.
 pub(crate) fn parse(
     file: &Rc<str>,
-    text: &Rc<str>,
+    text: &ByteString,
     nesting: usize,
     is_function: &dyn Fn(&str) -> bool,
 ) -> Parsed<Vec<Rc<Tree>>> {
@@ -92,8 +94,8 @@ enum Item {
 
 struct Parser<'a> {
     file: Rc<str>,
-    text: Rc<str>,
-    tokens: Vec<Token>,
+    text: ByteString,
+    tokens: Vec<Token<'a>>,
     at: usize,
     vars: Vec<Rc<str>>,
     range_depth: usize,
@@ -106,13 +108,13 @@ struct Parser<'a> {
     names: HashMap<Rc<str>, usize>,
 }
 
-impl Parser<'_> {
+impl<'a> Parser<'a> {
     // The token list ends with Eof or Error, and no rule goes past either, but a cursor that stays put is cheap proof.
-    fn peek(&self) -> &Token {
+    fn peek(&self) -> &Token<'a> {
         &self.tokens[self.at.min(self.tokens.len() - 1)]
     }
 
-    fn next(&mut self) -> Token {
+    fn next(&mut self) -> Token<'a> {
         let token = self.peek().clone();
         self.at += 1;
         token
@@ -122,14 +124,14 @@ impl Parser<'_> {
         self.at -= 1;
     }
 
-    fn peek_non_space(&mut self) -> &Token {
+    fn peek_non_space(&mut self) -> &Token<'a> {
         while self.peek().kind == Kind::Space {
             self.at += 1;
         }
         self.peek()
     }
 
-    fn next_non_space(&mut self) -> Token {
+    fn next_non_space(&mut self) -> Token<'a> {
         self.peek_non_space();
         self.next()
     }
@@ -141,7 +143,7 @@ impl Parser<'_> {
         ParseError { line: token.line, column, message, too_deep: false }
     }
 
-    fn unexpected(&self, token: &Token, context: &str) -> ParseError {
+    fn unexpected(&self, token: &Token<'_>, context: &str) -> ParseError {
         if token.kind == Kind::Error {
             let mut extra = String::new();
             if self.action_line != 0 && self.action_line != token.line {
@@ -232,7 +234,7 @@ impl Parser<'_> {
     fn text_or_action(&mut self) -> Parsed<Item> {
         let token = self.next_non_space();
         match token.kind {
-            Kind::Text => Ok(Item::Node(Node::Text { pos: token.pos, text: token.text.into() })),
+            Kind::Text => Ok(Item::Node(Node::Text { pos: token.pos, text: self.source(&token).into() })),
             Kind::LeftDelim => {
                 self.action_line = token.line;
                 let item = self.action();
@@ -308,15 +310,20 @@ impl Parser<'_> {
         Ok(())
     }
 
-    fn template_name(&self, token: &Token, context: &str) -> Parsed<Rc<str>> {
+    fn template_name(&self, token: &Token<'_>, context: &str) -> Parsed<Rc<str>> {
         match token.kind {
-            Kind::Str | Kind::RawString => self.unquote(token),
+            Kind::Str | Kind::RawString => Ok(Rc::from(&*self.unquote(token)?)),
             _ => Err(self.unexpected(token, context)),
         }
     }
 
-    fn unquote(&self, token: &Token) -> Parsed<Rc<str>> {
-        match crate::gofmt::unquote(&token.text) {
+    /// The bytes of a token; the lexer sees U+FFFD for those that are not UTF-8.
+    fn source(&self, token: &Token<'_>) -> &[u8] {
+        self.text.original(token.pos..token.pos + token.text.len())
+    }
+
+    fn unquote(&self, token: &Token<'_>) -> Parsed<ByteString> {
+        match crate::gofmt::unquote(self.source(token)) {
             Some(text) => Ok(text.into()),
             None => Err(self.error("invalid syntax".into())),
         }
@@ -510,7 +517,7 @@ impl Parser<'_> {
             Kind::LeftParen => Expr::Pipe(self.pipeline("parenthesized pipeline", Kind::RightParen)?),
             Kind::Str | Kind::RawString => {
                 let text = self.unquote(&token)?;
-                Expr::Str { pos, quoted: token.text, text }
+                Expr::Str { pos, quoted: token.text.into(), text }
             }
             _ => {
                 self.backup();

@@ -10,13 +10,14 @@ use serde_json::{Map as JsonMap, Value as Json};
 use crate::{
     chart,
     error::Error,
-    exec::{self, NO_VALUE, Run, Templates},
+    exec::{self, Run, Templates},
     funcs,
     limits::{Limit, Limits},
     manifest::{self, Manifest},
     object::Object,
     options::Options,
     parse,
+    string::ByteString,
     value::{MapKind, Value},
 };
 
@@ -244,7 +245,7 @@ impl<'a> Input<'a> {
 pub struct RenderedFile {
     /// With the chart's name in front, as in `chart/templates/a.yaml`.
     pub path: String,
-    /// What the template wrote.
+    /// What the template wrote, with U+FFFD for each byte that is not UTF-8.
     pub text: String,
 }
 
@@ -315,7 +316,7 @@ const STACK_PER_LEVEL: usize = 16 << 10;
 pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
     stacker::grow(stack_bytes(&input.limits), || {
         let plan = plan(input, &mut Vec::new())?;
-        evaluate(&mut new_run(input, &Options::default()), &plan.templates)
+        evaluate(&mut new_run(input, &Options::default()), &plan.templates).map(|outputs| as_text(&outputs))
     })
 }
 
@@ -338,12 +339,16 @@ fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
 fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
     let mut warnings = Vec::new();
     let plan = plan(input, &mut warnings)?;
-    let files = evaluate(&mut new_run(input, options), &plan.templates)?;
+    let outputs = evaluate(&mut new_run(input, options), &plan.templates)?;
+    let files = as_text(&outputs);
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
     let objects = files.iter().filter(|file| !file.path.ends_with("NOTES.txt") && !is_partial(&file.path));
     let nodes = input.limits.document_nodes;
     let sorted = manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes)?;
+    for (path, output) in &outputs {
+        manifest::check_utf8(path, output.as_bytes(), &sorted.manifests)?;
+    }
     warnings.extend(sorted.left_out);
     let mut crds = Vec::new();
     for (path, text) in &plan.crds {
@@ -362,6 +367,10 @@ fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> 
     })
 }
 
+fn as_text(outputs: &BTreeMap<String, ByteString>) -> Vec<RenderedFile> {
+    outputs.iter().map(|(path, output)| RenderedFile { path: path.clone(), text: output.to_string() }).collect()
+}
+
 /// Templates and their data, ready to be evaluated.
 pub(crate) struct Plan {
     pub(crate) name: String,
@@ -372,7 +381,7 @@ pub(crate) struct Plan {
 
 pub(crate) struct Template {
     pub(crate) path: String,
-    pub(crate) text: String,
+    pub(crate) text: ByteString,
     /// `chart/templates`.
     pub(crate) base_path: String,
     /// The dot; templates of one chart share it.
@@ -387,7 +396,7 @@ fn is_partial(path: &str) -> bool {
     base_name(path).starts_with('_')
 }
 
-fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<Vec<RenderedFile>, Error> {
+fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String, ByteString>, Error> {
     let limits = run.limits;
     if templates.len() > limits.templates {
         return Err(Error::limit("", Limit::Templates));
@@ -405,15 +414,14 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<Vec<RenderedFil
             return Err(Error::limit(&template.path, Limit::Deadline));
         }
         let file: Rc<str> = template.path.as_str().into();
-        let text: Rc<str> = template.text.as_str().into();
-        let trees = parse::parse(&file, &text, limits.nesting, &funcs::exists)
+        let trees = parse::parse(&file, &template.text, limits.nesting, &funcs::exists)
             .map_err(|error| Error::parse(&template.path, &template.text, &error))?;
         if let Some(main) = trees.first() {
             own.insert(template.path.as_str(), main.clone());
         }
         trees.into_iter().for_each(|tree| set.add(tree));
     }
-    let mut files = Vec::new();
+    let mut files = BTreeMap::new();
     let mut written = 0;
     for template in order.iter().filter(|template| !is_partial(&template.path)) {
         if let Value::Map(dot) = &template.dot {
@@ -427,18 +435,15 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<Vec<RenderedFil
         let Some(tree) = set.get(&template.path).or_else(|| own.get(template.path.as_str()).map(|tree| &**tree)) else {
             continue;
         };
-        let mut out = String::new();
+        let mut out = Vec::new();
         exec::execute(run, &set, tree, template.dot.clone(), &mut out).map_err(|error| Error::execution(&error))?;
-        if out.contains(NO_VALUE) {
-            out = out.replace(NO_VALUE, "");
-        }
+        let out = exec::without_no_value(&out);
         written += out.len();
         if written > limits.output_bytes {
             return Err(Error::limit(&template.path, Limit::Output));
         }
-        files.push(RenderedFile { path: template.path.clone(), text: out });
+        files.insert(template.path.clone(), out);
     }
-    files.sort_by(|a, b| a.path.cmp(&b.path));
     Ok(files)
 }
 
@@ -473,7 +478,7 @@ pub(crate) fn capabilities(input: &Input<'_>) -> Value {
 pub(crate) fn values(json: &Json, number: fn(&serde_json::Number) -> Value) -> Value {
     let entries = match json {
         Json::Object(map) => {
-            map.iter().map(|(k, v)| (Rc::from(k.as_str()), Value::from_json_with(v, number))).collect()
+            map.iter().map(|(k, v)| (ByteString::from(k.as_str()), Value::from_json_with(v, number))).collect()
         }
         _ => BTreeMap::new(),
     };
@@ -496,7 +501,7 @@ fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error>
         ("Version", Value::str("")),
     ]);
     if let (Value::Map(chart), Some(Json::Object(fields))) = (&chart, chart_root) {
-        fields.iter().for_each(|(key, value)| chart.set(key, Value::from_json(value)));
+        fields.iter().for_each(|(key, value)| chart.set(key.as_str(), Value::from_json(value)));
     }
     let visible = |path: &str| {
         !path.starts_with("templates/")
@@ -504,12 +509,12 @@ fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error>
             && !path.starts_with("hooks/")
             && path != "values.yaml"
     };
-    let files: BTreeMap<Rc<str>, Rc<[u8]>> = input
+    let files: BTreeMap<ByteString, Rc<[u8]>> = input
         .files
         .0
         .iter()
         .filter(|(path, _)| visible(path))
-        .map(|(path, content)| (Rc::from(path.as_str()), Rc::from(content.as_slice())))
+        .map(|(path, content)| (ByteString::from(path.as_str()), Rc::from(content.as_slice())))
         .collect();
     let dot = Value::map_of(
         MapKind::Values,
@@ -521,18 +526,18 @@ fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error>
             ("Subcharts", Value::dict([])),
             ("Values", values(&input.values, Value::float64)),
         ]
-        .map(|(name, value)| (Rc::from(name), value))
+        .map(|(name, value)| (ByteString::from(name), value))
         .into(),
     );
     if let Value::Map(dot) = &dot {
         for (root, value) in input.roots.iter().filter(|(root, _)| *root != "Chart") {
-            dot.set(root, Value::from_json(value));
+            dot.set(root.as_str(), Value::from_json(value));
         }
     }
     let base_path = format!("{name}/templates");
     let templates = input.files.0.keys().filter(|path| path.starts_with("templates/")).map(|path| Template {
         path: format!("{name}/{path}"),
-        text: input.files.text(path).unwrap_or_default(),
+        text: chart::without_bom(&input.files.0[path]).into(),
         base_path: base_path.clone(),
         dot: dot.clone(),
     });

@@ -6,7 +6,7 @@
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
-use crate::object::Object;
+use crate::{object::Object, string::ByteString};
 
 /// Deepest nesting that printing, encoding, copying and comparing follow; deeper values end in an error.
 ///
@@ -25,7 +25,7 @@ pub(crate) enum Value {
     Int(i64),
     Int64(i64),
     Float(f64),
-    Str(Rc<str>),
+    Str(ByteString),
     Bytes(Rc<[u8]>),
     List(Rc<List>),
     Map(Rc<Map>),
@@ -60,7 +60,7 @@ pub(crate) enum MapKind {
 
 pub(crate) struct Map {
     pub(crate) kind: MapKind,
-    pub(crate) entries: RefCell<BTreeMap<Rc<str>, Value>>,
+    pub(crate) entries: RefCell<BTreeMap<ByteString, Value>>,
 }
 
 impl Drop for List {
@@ -71,7 +71,12 @@ impl Drop for List {
 
 impl Drop for Map {
     fn drop(&mut self) {
-        free(std::mem::take(self.entries.get_mut()).into_values().collect());
+        free(
+            std::mem::take(self.entries.get_mut())
+                .into_values()
+                .filter(|value| matches!(value, Value::List(_) | Value::Map(_)))
+                .collect(),
+        );
     }
 }
 
@@ -95,20 +100,20 @@ fn free(mut work: Vec<Value>) {
 }
 
 impl Map {
-    pub(crate) fn get(&self, key: &str) -> Option<Value> {
-        self.entries.borrow().get(key).cloned()
+    pub(crate) fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
+        self.entries.borrow().get(key.as_ref()).cloned()
     }
 
-    pub(crate) fn contains(&self, key: &str) -> bool {
-        self.entries.borrow().contains_key(key)
+    pub(crate) fn contains(&self, key: impl AsRef<[u8]>) -> bool {
+        self.entries.borrow().contains_key(key.as_ref())
     }
 
-    pub(crate) fn set(&self, key: &str, value: Value) {
-        self.entries.borrow_mut().insert(Rc::from(key), value);
+    pub(crate) fn set(&self, key: impl Into<ByteString>, value: Value) {
+        self.entries.borrow_mut().insert(key.into(), value);
     }
 
-    pub(crate) fn remove(&self, key: &str) {
-        self.entries.borrow_mut().remove(key);
+    pub(crate) fn remove(&self, key: impl AsRef<[u8]>) {
+        self.entries.borrow_mut().remove(key.as_ref());
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -116,13 +121,13 @@ impl Map {
     }
 
     /// A copy of the entries; values are shared.
-    pub(crate) fn pairs(&self) -> Vec<(Rc<str>, Value)> {
+    pub(crate) fn pairs(&self) -> Vec<(ByteString, Value)> {
         self.entries.borrow().iter().map(|(k, v)| (k.clone(), v.clone())).collect()
     }
 }
 
 impl Value {
-    pub(crate) fn str(text: impl Into<Rc<str>>) -> Self {
+    pub(crate) fn str(text: impl Into<ByteString>) -> Self {
         Self::Str(text.into())
     }
 
@@ -130,7 +135,7 @@ impl Value {
         Self::List(Rc::new(List { elem: Elem::Any, items }))
     }
 
-    pub(crate) fn strings<S: Into<Rc<str>>>(items: impl IntoIterator<Item = S>) -> Self {
+    pub(crate) fn strings<S: Into<ByteString>>(items: impl IntoIterator<Item = S>) -> Self {
         let items = items.into_iter().map(|s| Self::Str(s.into())).collect();
         Self::List(Rc::new(List { elem: Elem::Str, items }))
     }
@@ -147,11 +152,11 @@ impl Value {
         Self::List(Rc::new(List { elem: Elem::Int, items: items.into_iter().map(Self::Int).collect() }))
     }
 
-    pub(crate) fn map(entries: BTreeMap<Rc<str>, Self>) -> Self {
+    pub(crate) fn map(entries: BTreeMap<ByteString, Self>) -> Self {
         Self::map_of(MapKind::Any, entries)
     }
 
-    pub(crate) fn map_of(kind: MapKind, entries: BTreeMap<Rc<str>, Self>) -> Self {
+    pub(crate) fn map_of(kind: MapKind, entries: BTreeMap<ByteString, Self>) -> Self {
         Self::Map(Rc::new(Map { kind, entries: RefCell::new(entries) }))
     }
 
@@ -161,7 +166,7 @@ impl Value {
 
     /// A map of the given pairs.
     pub(crate) fn dict<'a>(pairs: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
-        Self::map(pairs.into_iter().map(|(k, v)| (Rc::from(k), v)).collect())
+        Self::map(pairs.into_iter().map(|(k, v)| (ByteString::from(k), v)).collect())
     }
 
     /// Values from JSON, where every number is a float64, as `encoding/json` reads them.
@@ -188,9 +193,9 @@ impl Value {
             serde_json::Value::Array(items) => {
                 Self::list(items.iter().map(|item| Self::from_json_with(item, number)).collect())
             }
-            serde_json::Value::Object(map) => {
-                Self::map(map.iter().map(|(k, v)| (Rc::from(k.as_str()), Self::from_json_with(v, number))).collect())
-            }
+            serde_json::Value::Object(map) => Self::map(
+                map.iter().map(|(k, v)| (ByteString::from(k.as_str()), Self::from_json_with(v, number))).collect(),
+            ),
         }
     }
 
@@ -321,10 +326,9 @@ fn copy(value: &Value, depth: usize, fuel: &mut usize) -> Option<Value> {
             Value::List(Rc::new(List { elem: list.elem, items }))
         }
         Value::Map(map) => {
-            let mut entries = BTreeMap::new();
-            for (key, item) in map.pairs() {
-                let item = copy(&item, depth + 1, fuel)?;
-                entries.insert(key, item);
+            let mut entries = map.entries.borrow().clone();
+            for item in entries.values_mut() {
+                *item = copy(item, depth + 1, fuel)?;
             }
             Value::map_of(map.kind, entries)
         }

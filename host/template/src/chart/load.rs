@@ -119,7 +119,7 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
             || (V1_FILES.contains(&path) && chart.metadata.api_version != "v1")
             || (path.starts_with("charts/") && !path.ends_with(".prov"));
         if path.starts_with("templates/") {
-            chart.templates.push((path.into(), decode(content).into()));
+            chart.templates.push((path.into(), content.into()));
         } else if !is_hidden {
             if is_crd(path) {
                 chart.crds.push((path.into(), decode(content).into()));

@@ -40,7 +40,8 @@ pub(crate) struct Run<'r> {
     pub(crate) rng: ChaCha12Rng,
     /// Nested `include`s by name; Helm allows a thousand.
     pub(crate) included: HashMap<Rc<str>, u32>,
-    pub(crate) regexes: HashMap<String, Regex>,
+    /// Shared, because a clone of a `Regex` starts with an empty search cache.
+    pub(crate) regexes: HashMap<String, Rc<Regex>>,
     steps: Steps,
     deadline_at: Steps,
     allocated: u64,

@@ -1,10 +1,11 @@
 //! The functions that Go itself defines: comparison, logic, printing, indexing and escaping.
 
-use super::{Answer, Call, Entry, any, s};
+use super::{Answer, Call, Entry, any, bytes};
 use crate::{
     exec::Fault,
     gofmt,
     limits::Limit,
+    string::{ByteString, map_utf8},
     value::{MapKind, Value},
 };
 
@@ -24,23 +25,22 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("len", "a", len),
     ("print", "*a", |call, args| print(call, gofmt::print(args))),
     ("println", "*a", |call, args| print(call, gofmt::println(args))),
-    ("printf", "s*a", |call, args| print(call, gofmt::printf(s(args, 0), args.get(1..).unwrap_or_default()))),
-    ("html", "*a", |call, args| escape(call, args, html)),
-    ("js", "*a", |call, args| escape(call, args, js)),
-    ("urlquery", "*a", |call, args| escape(call, args, urlquery)),
+    ("printf", "s*a", |call, args| print(call, gofmt::printf(bytes(args, 0), args.get(1..).unwrap_or_default()))),
+    ("html", "*a", |call, args| escape(call, args, |text| map_utf8(text, html))),
+    ("js", "*a", |call, args| escape(call, args, |text| map_utf8(text, js))),
+    ("urlquery", "*a", |call, args| escape(call, args, |text| urlquery(text).into())),
 ];
 
-fn print(call: &mut Call<'_, '_>, text: Option<String>) -> Answer {
+fn print(call: &mut Call<'_, '_>, text: Option<Vec<u8>>) -> Answer {
     match text {
         Some(text) => call.text(text),
         None => Err(Limit::StringSize.into()),
     }
 }
 
-fn escape(call: &mut Call<'_, '_>, args: &[Value], escape: fn(&str) -> String) -> Answer {
+fn escape(call: &mut Call<'_, '_>, args: &[Value], escape: fn(&[u8]) -> Vec<u8>) -> Answer {
     let text = match args {
-        [Value::Str(text)] => text.to_string(),
-        [Value::Nil] => crate::exec::NO_VALUE.to_string(),
+        [Value::Nil] => crate::exec::NO_VALUE.into(),
         args => gofmt::print(args).ok_or(Limit::StringSize)?,
     };
     call.text(escape(&text))
@@ -73,16 +73,16 @@ fn js(text: &str) -> String {
             '>' => out.push_str("\\u003E"),
             '&' => out.push_str("\\u0026"),
             '=' => out.push_str("\\u003D"),
-            c if (c as u32) < 0x20 => out.push_str(&format!("\\u{:04X}", c as u32)),
+            c if c != '\x7f' && !gofmt::is_printable(c) => out.push_str(&format!("\\u{:04X}", c as u32)),
             c => out.push(c),
         }
     }
     out
 }
 
-pub(super) fn urlquery(text: &str) -> String {
+pub(super) fn urlquery(text: &[u8]) -> String {
     let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
+    for &byte in text {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(char::from(byte)),
             b' ' => out.push('+'),
@@ -122,7 +122,12 @@ fn integer(value: &Value) -> i64 {
 
 /// `%s` of a value, as messages print it.
 fn shown(value: &Value) -> String {
-    gofmt::printf("%s", std::slice::from_ref(value)).unwrap_or_default().chars().take(4_000).collect()
+    gofmt::printf("%s", std::slice::from_ref(value))
+        .map(ByteString::from)
+        .unwrap_or_default()
+        .chars()
+        .take(4_000)
+        .collect()
 }
 
 fn eq(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
@@ -165,6 +170,7 @@ fn equal(a: &Value, b: &Value) -> Result<bool, Fault> {
                     a.type_name(),
                     b.type_name(),
                     gofmt::printf("%v", std::slice::from_ref(b))
+                        .map(ByteString::from)
                         .unwrap_or_default()
                         .chars()
                         .take(4_000)

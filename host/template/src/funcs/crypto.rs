@@ -7,7 +7,7 @@ mod derive;
 use rand_chacha::rand_core::Rng as _;
 use sha1::Digest as _;
 
-use super::{Answer, Call, Entry, s};
+use super::{Answer, Call, Entry, bytes};
 use crate::{exec::Fault, value::Value};
 
 /// The cost of hashing a password with bcrypt's default of 2^10 rounds, in steps: some tens of milliseconds.
@@ -20,15 +20,15 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("sha512sum", "s", |call, args| digest(call, args, |bytes| hex(&sha2::Sha512::digest(bytes)))),
     ("adler32sum", "s", |call, args| digest(call, args, |bytes| adler32(bytes).to_string())),
     ("bcrypt", "s", |call, args| {
-        let hash = bcrypt(call, s(args, 0))?;
+        let hash = bcrypt(call, bytes(args, 0))?;
         call.text(hash)
     }),
     ("htpasswd", "ss", |call, args| {
-        if s(args, 0).contains(':') {
-            return call.text(format!("invalid username: {}", s(args, 0)));
+        if bytes(args, 0).contains(&b':') {
+            return call.text([b"invalid username: ", bytes(args, 0)].concat());
         }
-        let hash = bcrypt(call, s(args, 1))?;
-        call.text(format!("{}:{hash}", s(args, 0)))
+        let hash = bcrypt(call, bytes(args, 1))?;
+        call.text([bytes(args, 0), b":", hash.as_bytes()].concat())
     }),
     ("derivePassword", "issss", derive::derive_password),
     ("encryptAES", "ss", aes_cbc::encrypt),
@@ -44,9 +44,9 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 }
 
 fn digest(call: &mut Call<'_, '_>, args: &[Value], digest: fn(&[u8]) -> String) -> Answer {
-    let text = s(args, 0);
+    let text = bytes(args, 0);
     call.run.charge(text.len() as u64 / 64)?;
-    call.text(digest(text.as_bytes()))
+    call.text(digest(text))
 }
 
 fn adler32(bytes: &[u8]) -> u32 {
@@ -58,7 +58,7 @@ fn adler32(bytes: &[u8]) -> u32 {
     b << 16 | a
 }
 
-fn bcrypt(call: &mut Call<'_, '_>, password: &str) -> Result<String, Fault> {
+fn bcrypt(call: &mut Call<'_, '_>, password: &[u8]) -> Result<String, Fault> {
     call.run.charge(BCRYPT_STEPS)?;
     let mut salt = [0_u8; 16];
     call.run.rng.fill_bytes(&mut salt);

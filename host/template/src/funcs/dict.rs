@@ -2,27 +2,28 @@
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
-use super::{Answer, Call, Entry, any, s};
+use super::{Answer, Call, Entry, any, bytes, s, string};
 use crate::{
     exec::Fault,
     limits::Limit,
+    string::ByteString,
     value::{Map, MapKind, VALUE_DEPTH_MAX, VALUE_NODES_MAX, Value, deep_copy},
 };
 
 pub(super) const FUNCTIONS: &[Entry] = &[
     ("dict", "*a", dict),
-    ("get", "ms", |_, args| Ok(map(args, 0).and_then(|map| map.get(s(args, 1))).unwrap_or_else(|| Value::str("")))),
+    ("get", "ms", |_, args| Ok(map(args, 0).and_then(|map| map.get(bytes(args, 1))).unwrap_or_else(|| Value::str("")))),
     ("set", "msa", set),
     ("unset", "ms", |_, args| {
         if let Some(map) = map(args, 0) {
-            map.remove(s(args, 1));
+            map.remove(bytes(args, 1));
         }
         Ok(any(args, 0).clone())
     }),
-    ("hasKey", "ms", |_, args| Ok(Value::Bool(map(args, 0).is_some_and(|map| map.contains(s(args, 1)))))),
+    ("hasKey", "ms", |_, args| Ok(Value::Bool(map(args, 0).is_some_and(|map| map.contains(bytes(args, 1)))))),
     ("keys", "*m", |call, args| {
         let keys = (0..args.len()).flat_map(|i| map(args, i).map(|m| m.pairs()).unwrap_or_default());
-        let keys = keys.map(|(key, _)| key.to_string()).collect();
+        let keys = keys.map(|(key, _)| key).collect();
         call.strings(keys)
     }),
     ("values", "m", |call, args| {
@@ -31,14 +32,14 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     }),
     ("pick", "m*s", |call, args| {
         let keys = args.get(1..).unwrap_or_default();
-        filtered(call, args, |key| keys.iter().any(|k| matches!(k, Value::Str(k) if **k == *key)))
+        filtered(call, args, |key| keys.iter().any(|k| matches!(k, Value::Str(k) if k == key)))
     }),
     ("omit", "m*s", |call, args| {
         let keys = args.get(1..).unwrap_or_default();
-        filtered(call, args, |key| !keys.iter().any(|k| matches!(k, Value::Str(k) if **k == *key)))
+        filtered(call, args, |key| !keys.iter().any(|k| matches!(k, Value::Str(k) if k == key)))
     }),
     ("pluck", "s*m", |call, args| {
-        let found = (1..args.len()).filter_map(|i| map(args, i)?.get(s(args, 0))).collect();
+        let found = (1..args.len()).filter_map(|i| map(args, i)?.get(bytes(args, 0))).collect();
         call.list(found)
     }),
     ("dig", "*a", dig),
@@ -76,11 +77,11 @@ pub(super) fn is_empty(value: &Value) -> bool {
 
 fn dict(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     call.run.items(args.len())?;
-    let mut entries: BTreeMap<Rc<str>, Value> = BTreeMap::new();
+    let mut entries: BTreeMap<ByteString, Value> = BTreeMap::new();
     for pair in args.chunks(2) {
         let key = match &pair[0] {
             Value::Str(key) => key.clone(),
-            other => call.strval(other)?.into(),
+            other => call.strval(other)?,
         };
         entries.insert(key, pair.get(1).cloned().unwrap_or_else(|| Value::str("")));
     }
@@ -96,11 +97,11 @@ fn set(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     if matches!(any(args, 2), Value::List(_) | Value::Map(_)) {
         call.run.changed(map);
     }
-    map.set(s(args, 1), any(args, 2).clone());
+    map.set(string(args, 1), any(args, 2).clone());
     Ok(any(args, 0).clone())
 }
 
-fn filtered(call: &mut Call<'_, '_>, args: &[Value], keep: impl Fn(&str) -> bool) -> Answer {
+fn filtered(call: &mut Call<'_, '_>, args: &[Value], keep: impl Fn(&ByteString) -> bool) -> Answer {
     let pairs = map(args, 0).map(|map| map.pairs()).unwrap_or_default();
     call.run.items(pairs.len())?;
     call.run.charge((pairs.len() as u64 * args.len() as u64) / 16)?;
@@ -180,10 +181,10 @@ fn merge(
             (Some(Value::Map(inner)), Value::Map(source)) if inner.kind != MapKind::Str => {
                 merge(call, &inner, source, overwrite, depth + 1, fuel)?;
             }
-            (Some(_), _) if overwrite => target.set(&key, value),
+            (Some(_), _) if overwrite => target.set(key, value),
             (_, Value::Nil) if !overwrite => {}
             (Some(old), _) if !is_empty(&old) => {}
-            _ => target.set(&key, value),
+            _ => target.set(key, value),
         }
     }
     Ok(())
@@ -202,7 +203,7 @@ fn copy(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
 fn nodes(value: &Value) -> usize {
     match value {
         Value::List(list) => 1 + list.items.iter().map(nodes).sum::<usize>(),
-        Value::Map(map) => 1 + map.pairs().iter().map(|(_, value)| nodes(value)).sum::<usize>(),
+        Value::Map(map) => 1 + map.entries.borrow().values().map(nodes).sum::<usize>(),
         _ => 1,
     }
 }

@@ -2,9 +2,12 @@
 
 mod toml;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{GeneralPurpose, PAD, STANDARD},
+};
 
-use super::{Answer, Call, Entry, any, s};
+use super::{Answer, Call, Entry, any, bytes, s};
 use crate::{
     exec::Fault,
     json::{self, EncodeError, Style},
@@ -12,6 +15,10 @@ use crate::{
     value::Value,
     yaml,
 };
+
+/// Go ignores the unused bits of the last symbol.
+const BASE64_DECODER: GeneralPurpose =
+    GeneralPurpose::new(&base64::alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
 
 const COMPACT: Style = Style { escape_html: true, pretty: false };
 const PRETTY: Style = Style { escape_html: true, pretty: true };
@@ -47,7 +54,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("mustToYaml", "a", |call, args| yaml_text(call, any(args, 0))),
     ("toYamlPretty", "a", |call, args| or_empty(call, |call, v| trimmed(call, yaml::pretty(v)), any(args, 0))),
     ("fromYaml", "s", |call, args| {
-        Ok(match from_yaml(call, s(args, 0))? {
+        Ok(match from_yaml(call, bytes(args, 0))? {
             Ok(value @ serde_json::Value::Object(_)) => Value::from_json(&value),
             Ok(serde_json::Value::Null) => Value::dict([]),
             Ok(other) => error_map(&format!(
@@ -58,7 +65,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
         })
     }),
     ("fromYamlArray", "s", |call, args| {
-        Ok(match from_yaml(call, s(args, 0))? {
+        Ok(match from_yaml(call, bytes(args, 0))? {
             Ok(value @ serde_json::Value::Array(_)) => Value::from_json(&value),
             Ok(serde_json::Value::Null) => Value::list(Vec::new()),
             Ok(other) => Value::list(vec![Value::str(format!(
@@ -71,11 +78,11 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("toToml", "a", |call, args| toml::to_toml(call, any(args, 0))),
     ("mustToToml", "a", |call, args| toml::to_toml(call, any(args, 0))),
     ("fromToml", "s", |call, args| toml::from_toml(call, s(args, 0))),
-    ("b64enc", "s", |call, args| call.text(STANDARD.encode(s(args, 0)))),
+    ("b64enc", "s", |call, args| call.text(STANDARD.encode(bytes(args, 0)))),
     ("b64dec", "s", |call, args| {
         let compact: String = s(args, 0).chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
-        match STANDARD.decode(&compact) {
-            Ok(bytes) => call.text(String::from_utf8_lossy(&bytes).into_owned()),
+        match BASE64_DECODER.decode(&compact) {
+            Ok(bytes) => call.text(bytes),
             Err(error) => {
                 let offset = match error {
                     base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
@@ -86,9 +93,9 @@ pub(super) const FUNCTIONS: &[Entry] = &[
             }
         }
     }),
-    ("b32enc", "s", |call, args| call.text(base32_encode(s(args, 0).as_bytes()))),
+    ("b32enc", "s", |call, args| call.text(base32_encode(bytes(args, 0)))),
     ("b32dec", "s", |call, args| match base32_decode(s(args, 0)) {
-        Ok(bytes) => call.text(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(bytes) => call.text(bytes),
         Err(at) => call.text(format!("illegal base32 data at input byte {at}")),
     }),
 ];
@@ -136,10 +143,15 @@ fn from_json(call: &mut Call<'_, '_>, text: &str) -> Result<serde_json::Value, S
 }
 
 /// The outer error is a limit, the inner one an answer.
-fn from_yaml(call: &mut Call<'_, '_>, text: &str) -> Result<Result<serde_json::Value, String>, Fault> {
+fn from_yaml(call: &mut Call<'_, '_>, text: &[u8]) -> Result<Result<serde_json::Value, String>, Fault> {
     call.run.charge(text.len() as u64 / 64)?;
     call.run.allocate(text.len().saturating_mul(8))?;
-    match yaml::read(text, call.run.limits.document_nodes) {
+    if !matches!(text, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+        && let Some((_, reason)) = crate::manifest::invalid_utf8(text)
+    {
+        return Ok(Err(format!("error converting YAML to JSON: yaml: {reason}")));
+    }
+    match yaml::read(&crate::chart::decode(text), call.run.limits.document_nodes) {
         Ok(value) => Ok(Ok(value)),
         Err(error) if error.too_large => Err(Limit::Document.into()),
         Err(error) => Ok(Err(format!("error converting YAML to JSON: {}", error.message))),

@@ -2,9 +2,9 @@
 
 use std::rc::Rc;
 
-use super::{Answer, Call, Entry, any, s};
+use super::{Answer, Call, Entry, any, s, string};
 use crate::{
-    exec::{self, Fault, NO_VALUE, Templates},
+    exec::{self, Fault, Templates},
     gofmt,
     limits::Limit,
     parse,
@@ -44,17 +44,17 @@ fn include(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         )));
     }
     *count += 1;
-    let mut out = String::new();
+    let mut out = Vec::new();
     let result = exec::execute(call.run, call.set, tree, any(args, 1).clone(), &mut out);
     if let Some(count) = call.run.included.get_mut(&tree.name) {
         *count -= 1;
     }
     result.map_err(Fault::Exec)?;
-    Ok(Value::str(out))
+    call.output(out.into())
 }
 
 fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
-    let text = s(args, 0);
+    let text = string(args, 0);
     if text.len() > call.run.limits.template_bytes {
         return Err(Limit::TemplateSize.into());
     }
@@ -65,13 +65,10 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         gofmt::quote(&start)
     };
     if !text.contains("{{") {
-        return Ok(any(args, 0).clone()).map(|value| match value {
-            Value::Str(text) if text.contains(NO_VALUE) => Value::str(text.replace(NO_VALUE, "")),
-            value => value,
-        });
+        return call.output(exec::without_no_value(text.as_bytes()));
     }
     let name: Rc<str> = "gotpl".into();
-    let trees = match parse::parse(&name, &text.into(), call.run.limits.nesting, &super::exists) {
+    let trees = match parse::parse(&name, &text, call.run.limits.nesting, &super::exists) {
         Ok(trees) => trees,
         Err(error) if error.too_deep => return Err(Limit::Nesting.into()),
         Err(error) => {
@@ -82,7 +79,7 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         }
     };
     let Some((main, definitions)) = trees.split_first() else { return Ok(Value::str("")) };
-    let mut out = String::new();
+    let mut out = Vec::new();
     let own;
     let set = if definitions.is_empty() {
         call.set
@@ -99,5 +96,5 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
             Box::new(Fault::Exec(error)),
         ),
     })?;
-    Ok(Value::str(if out.contains(NO_VALUE) { out.replace(NO_VALUE, "") } else { out }))
+    call.output(exec::without_no_value(&out))
 }

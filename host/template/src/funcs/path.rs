@@ -1,22 +1,29 @@
 //! Paths and URLs.
 
-use super::{Answer, Call, Entry, any, s};
-use crate::{exec::Fault, value::Value};
+use bstr::ByteVec as _;
+
+use super::{Answer, Call, Entry, any, bytes, s};
+use crate::{exec::Fault, string::ByteString, value::Value};
 
 pub(super) const FUNCTIONS: &[Entry] = &[
-    ("base", "s", |call, args| call.text(base(s(args, 0)))),
-    ("dir", "s", |call, args| call.text(dir(s(args, 0)))),
-    ("clean", "s", |call, args| call.text(clean(s(args, 0)))),
-    ("ext", "s", |call, args| call.text(ext(s(args, 0)))),
+    ("base", "s", |call, args| call.text(bytewise(bytes(args, 0), base))),
+    ("dir", "s", |call, args| call.text(bytewise(bytes(args, 0), dir))),
+    ("clean", "s", |call, args| call.text(bytewise(bytes(args, 0), clean))),
+    ("ext", "s", |call, args| call.text(bytewise(bytes(args, 0), ext))),
     ("isAbs", "s", |_, args| Ok(Value::Bool(s(args, 0).starts_with('/')))),
-    ("osBase", "s", |call, args| call.text(base(s(args, 0)))),
-    ("osDir", "s", |call, args| call.text(dir(s(args, 0)))),
-    ("osClean", "s", |call, args| call.text(clean(s(args, 0)))),
-    ("osExt", "s", |call, args| call.text(ext(s(args, 0)))),
+    ("osBase", "s", |call, args| call.text(bytewise(bytes(args, 0), base))),
+    ("osDir", "s", |call, args| call.text(bytewise(bytes(args, 0), dir))),
+    ("osClean", "s", |call, args| call.text(bytewise(bytes(args, 0), clean))),
+    ("osExt", "s", |call, args| call.text(bytewise(bytes(args, 0), ext))),
     ("osIsAbs", "s", |_, args| Ok(Value::Bool(s(args, 0).starts_with('/')))),
     ("urlParse", "s", url_parse),
     ("urlJoin", "m", url_join),
 ];
+
+/// Applies a function that only looks at ASCII to any bytes, by passing them as Latin-1.
+fn bytewise(path: &[u8], function: fn(&str) -> String) -> Vec<u8> {
+    function(&path.iter().copied().map(char::from).collect::<String>()).chars().map(|c| c as u8).collect()
+}
 
 fn base(path: &str) -> String {
     if path.is_empty() {
@@ -62,7 +69,7 @@ pub(crate) fn clean(path: &str) -> String {
 }
 
 /// Percent-decoding; `None` for a malformed escape.
-fn unescape(text: &str) -> Option<String> {
+fn unescape(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((byte, after)) = rest.split_first() {
@@ -75,13 +82,13 @@ fn unescape(text: &str) -> Option<String> {
             bytes.push(*byte);
         }
     }
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    Some(bytes)
 }
 
 /// Percent-encoding of what may not stand in a path.
-fn escape_path(text: &str) -> String {
+fn escape_path(text: &ByteString) -> String {
     let mut out = String::new();
-    for byte in text.bytes() {
+    for &byte in text.as_bytes() {
         match byte {
             b'a'..=b'z'
             | b'A'..=b'Z'
@@ -159,8 +166,8 @@ fn url_parse(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
 fn url_join(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let Value::Map(map) = any(args, 0) else { return Ok(Value::str("")) };
     let part = |name: &str| match map.get(name) {
-        Some(Value::Str(text)) => Ok(text.to_string()),
-        None => Ok(String::new()),
+        Some(Value::Str(text)) => Ok(text),
+        None => Ok(ByteString::default()),
         Some(other) => Err(Fault::message(format!(
             "unable to parse {name} key, must be of type string, but {} found",
             other.type_name()
@@ -168,10 +175,10 @@ fn url_join(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     };
     let (scheme, host, path, query) = (part("scheme")?, part("host")?, part("path")?, part("query")?);
     let (opaque, fragment, userinfo) = (part("opaque")?, part("fragment")?, part("userinfo")?);
-    let mut url = String::new();
+    let mut url = Vec::new();
     if !scheme.is_empty() {
         url.push_str(&scheme);
-        url.push(':');
+        url.push(b':');
     }
     if opaque.is_empty() {
         if !scheme.is_empty() || !host.is_empty() || !userinfo.is_empty() {
@@ -180,25 +187,25 @@ fn url_join(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
             }
             if !userinfo.is_empty() {
                 url.push_str(&userinfo);
-                url.push('@');
+                url.push(b'@');
             }
             url.push_str(&host);
         }
         let path = escape_path(&path);
         if !path.is_empty() && !path.starts_with('/') && !host.is_empty() {
-            url.push('/');
+            url.push(b'/');
         }
         url.push_str(&path);
     } else {
         url.push_str(&opaque);
     }
     if !query.is_empty() {
-        url.push('?');
+        url.push(b'?');
         url.push_str(&query);
     }
     if !fragment.is_empty() {
-        url.push('#');
-        url.push_str(&escape_path(&fragment));
+        url.push(b'#');
+        url.push_str(escape_path(&fragment));
     }
     call.text(url)
 }

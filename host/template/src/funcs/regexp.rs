@@ -1,9 +1,17 @@
 //! Regular expressions: Go's syntax translated to that of the `regex` crate, which is as linear as RE2.
 
+use std::rc::Rc;
+
+use bstr::{ByteSlice as _, ByteVec as _};
 use regex::{Regex, RegexBuilder};
 
-use super::{Answer, Call, Entry, int, s};
-use crate::{exec::Fault, limits::Limit, value::Value};
+use super::{Answer, Call, Entry, bytes, int, s, string};
+use crate::{
+    exec::Fault,
+    limits::Limit,
+    string::{ByteString, map_utf8},
+    value::Value,
+};
 
 /// Longest pattern; Go has no bound, public charts stay below 300 bytes.
 const PATTERN_MAX: usize = 16 << 10;
@@ -30,17 +38,19 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("mustRegexReplaceAllLiteral", "sss", |call, args| replace(call, args, false)),
     ("regexSplit", "ssi", |call, args| compiled(split(call, args), args)),
     ("mustRegexSplit", "ssi", split),
-    ("regexQuoteMeta", "s", |call, args| {
-        let mut out = String::new();
-        for c in s(args, 0).chars() {
-            if r"\.+*?()|[]{}^$".contains(c) {
-                out.push('\\');
-            }
-            out.push(c);
-        }
-        call.text(out)
-    }),
+    ("regexQuoteMeta", "s", |call, args| call.text(map_utf8(bytes(args, 0), quote_meta))),
 ];
+
+fn quote_meta(text: &str) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        if r"\.+*?()|[]{}^$".contains(c) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}
 
 /// The functions without `must` panic in Go on a pattern that does not compile; the message says so.
 fn compiled(answer: Answer, args: &[Value]) -> Answer {
@@ -50,7 +60,7 @@ fn compiled(answer: Answer, args: &[Value]) -> Answer {
     })
 }
 
-fn compile(call: &mut Call<'_, '_>, pattern: &str) -> Result<Regex, Fault> {
+fn compile(call: &mut Call<'_, '_>, pattern: &str) -> Result<Rc<Regex>, Fault> {
     if let Some(regex) = call.run.regexes.get(pattern) {
         return Ok(regex.clone());
     }
@@ -65,7 +75,7 @@ fn compile(call: &mut Call<'_, '_>, pattern: &str) -> Result<Regex, Fault> {
     call.run.charge(500 + pattern.len() as u64 * 10)?;
     let size = call.run.limits.regex_bytes;
     let built = RegexBuilder::new(&translate(pattern)).size_limit(size).dfa_size_limit(size).nest_limit(100).build();
-    let regex = built.map_err(|error| match error {
+    let regex = built.map(Rc::new).map_err(|error| match error {
         regex::Error::CompiledTooBig(_) => Fault::Limit(Limit::Regex),
         _ => Fault::message(format!("error parsing regexp: {}", problem(pattern))),
     })?;
@@ -75,7 +85,7 @@ fn compile(call: &mut Call<'_, '_>, pattern: &str) -> Result<Regex, Fault> {
 
 impl Call<'_, '_> {
     /// Compiles a path pattern of `.Files.Glob`; `None` if it is malformed.
-    pub(crate) fn glob(&mut self, pattern: &str) -> Result<Option<Regex>, Fault> {
+    pub(crate) fn glob(&mut self, pattern: &str) -> Result<Option<Rc<Regex>>, Fault> {
         let Some(pattern) = glob(pattern) else { return Ok(None) };
         match compile(self, &pattern) {
             Ok(regex) => Ok(Some(regex)),
@@ -273,8 +283,8 @@ fn is_match(call: &mut Call<'_, '_>, regex: &Regex, text: &str) -> Answer {
 fn find(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let regex = compile(call, s(args, 0))?;
     search(call, s(args, 1))?;
-    let found = regex.find(s(args, 1)).map_or("", |m| m.as_str()).to_string();
-    call.text(found)
+    let found = regex.find(s(args, 1)).map_or(0..0, |m| m.range());
+    call.text(string(args, 1).original(found))
 }
 
 fn find_all(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
@@ -282,7 +292,8 @@ fn find_all(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     search(call, s(args, 1))?;
     let most = usize::try_from(int(args, 2)).unwrap_or(call.run.limits.collection_items + 1);
     let most = most.min(call.run.limits.collection_items + 1);
-    let found: Vec<String> = regex.find_iter(s(args, 1)).take(most).map(|m| m.as_str().to_string()).collect();
+    let found: Vec<ByteString> =
+        regex.find_iter(s(args, 1)).take(most).map(|m| string(args, 1).original(m.range()).into()).collect();
     if found.is_empty() {
         return Ok(Value::no_strings());
     }
@@ -291,15 +302,15 @@ fn find_all(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
 
 fn replace(call: &mut Call<'_, '_>, args: &[Value], expand: bool) -> Answer {
     let regex = compile(call, s(args, 0))?;
-    let (text, by) = (s(args, 1), s(args, 2));
+    let (source, text, by) = (string(args, 1), s(args, 1), bytes(args, 2));
     search(call, text)?;
-    let mut out = String::new();
+    let mut out = Vec::new();
     let mut at = 0;
     for found in regex.captures_iter(text) {
         let Some(whole) = found.get(0) else { continue };
-        out.push_str(&text[at..whole.start()]);
+        out.push_str(source.original(at..whole.start()));
         if expand {
-            expand_template(&mut out, by, &found, &regex);
+            expand_template(&mut out, by, &source, &found, &regex);
         } else {
             out.push_str(by);
         }
@@ -308,36 +319,43 @@ fn replace(call: &mut Call<'_, '_>, args: &[Value], expand: bool) -> Answer {
             return Err(Limit::StringSize.into());
         }
     }
-    out.push_str(&text[at..]);
+    out.push_str(source.original(at..text.len()));
     call.text(out)
 }
 
 /// `$1`, `${1}`, `$name`, `${name}` and `$$`; a name is as long as it can be.
-fn expand_template(out: &mut String, template: &str, found: &regex::Captures<'_>, regex: &Regex) {
+fn expand_template(
+    out: &mut Vec<u8>,
+    template: &[u8],
+    source: &ByteString,
+    found: &regex::Captures<'_>,
+    regex: &Regex,
+) {
     let mut rest = template;
-    while let Some(at) = rest.find('$') {
+    while let Some(at) = rest.find_byte(b'$') {
         out.push_str(&rest[..at]);
         rest = &rest[at + 1..];
-        if let Some(after) = rest.strip_prefix('$') {
-            out.push('$');
+        if let Some(after) = rest.strip_prefix(b"$") {
+            out.push(b'$');
             rest = after;
             continue;
         }
-        let (name, after) = match rest.strip_prefix('{') {
-            Some(inner) => match inner.split_once('}') {
+        let (name, after) = match rest.strip_prefix(b"{") {
+            Some(inner) => match inner.split_once_str("}") {
                 Some((name, after)) => (name, after),
                 None => {
-                    out.push('$');
+                    out.push(b'$');
                     continue;
                 }
             },
             None => {
-                let end = rest.find(|c: char| !(c.is_alphanumeric() || c == '_')).unwrap_or(rest.len());
+                let end = rest.chars().take_while(|c| c.is_alphanumeric() || *c == '_').map(char::len_utf8).sum();
                 rest.split_at(end)
             }
         };
+        let name = name.to_str().unwrap_or_default();
         if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || c == '_') {
-            out.push('$');
+            out.push(b'$');
             continue;
         }
         rest = after;
@@ -346,7 +364,7 @@ fn expand_template(out: &mut String, template: &str, found: &regex::Captures<'_>
             Err(_) if regex.capture_names().flatten().any(|n| n == name) => found.name(name),
             Err(_) => None,
         };
-        out.push_str(group.map_or("", |m| m.as_str()));
+        out.push_str(source.original(group.map_or(0..0, |m| m.range())));
     }
     out.push_str(rest);
 }
@@ -354,7 +372,7 @@ fn expand_template(out: &mut String, template: &str, found: &regex::Captures<'_>
 /// `regexp.Split`.
 fn split(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let regex = compile(call, s(args, 0))?;
-    let (text, n) = (s(args, 1), int(args, 2));
+    let (source, text, n) = (string(args, 1), s(args, 1), int(args, 2));
     search(call, text)?;
     if n == 0 {
         return Ok(Value::no_strings());
@@ -362,7 +380,7 @@ fn split(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let mut parts = Vec::new();
     let most = usize::try_from(n).unwrap_or(usize::MAX);
     if !s(args, 0).is_empty() && text.is_empty() {
-        return call.strings(vec![String::new()]);
+        return call.strings(vec![ByteString::default()]);
     }
     let (mut begin, mut end) = (0, 0);
     for found in regex.find_iter(text) {
@@ -371,12 +389,12 @@ fn split(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         }
         end = found.start();
         if found.end() != 0 {
-            parts.push(text[begin..end].to_string());
+            parts.push(source.original(begin..end).into());
         }
         begin = found.end();
     }
     if end != text.len() {
-        parts.push(text[begin..].to_string());
+        parts.push(source.original(begin..text.len()).into());
     }
     call.strings(parts)
 }

@@ -2,10 +2,13 @@
 
 use std::sync::LazyLock;
 
-use super::{Answer, Call, Entry, any, int, s};
+use bstr::{ByteSlice as _, ByteVec as _};
+
+use super::{Answer, Call, Entry, any, bytes, int, s, string};
 use crate::{
     exec::Fault,
     gofmt,
+    string::{ByteString, rune_slices, runes},
     value::{Elem, MapKind, Value},
 };
 
@@ -14,69 +17,64 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("lower", "s", |call, args| call.text(s(args, 0).chars().map(lower).collect::<String>())),
     ("title", "s", |call, args| call.text(title(s(args, 0)))),
     ("untitle", "s", |call, args| call.text(untitle(s(args, 0)))),
-    ("trim", "s", |call, args| call.text(s(args, 0).trim())),
+    ("trim", "s", |call, args| call.text(string(args, 0).trim_by(char::is_whitespace))),
     ("trimAll", "ss", trim_all),
     ("trimall", "ss", trim_all),
-    ("trimSuffix", "ss", |call, args| call.text(s(args, 1).strip_suffix(s(args, 0)).unwrap_or(s(args, 1)))),
-    ("trimPrefix", "ss", |call, args| call.text(s(args, 1).strip_prefix(s(args, 0)).unwrap_or(s(args, 1)))),
+    ("trimSuffix", "ss", |call, args| call.text(bytes(args, 1).strip_suffix(bytes(args, 0)).unwrap_or(bytes(args, 1)))),
+    ("trimPrefix", "ss", |call, args| call.text(bytes(args, 1).strip_prefix(bytes(args, 0)).unwrap_or(bytes(args, 1)))),
     // The goutils library takes bytes for characters.
     ("nospace", "s", |call, args| {
         // Byte by byte, as in sprig; a text without spaces is left alone.
-        let text = s(args, 0);
-        let kept: String = text.bytes().map(char::from).filter(|c| !c.is_whitespace()).collect();
-        call.text(if kept.chars().count() == text.len() { text.to_owned() } else { kept })
+        let text = bytes(args, 0);
+        let kept: String = text.iter().copied().map(char::from).filter(|c| !c.is_whitespace()).collect();
+        call.text(if kept.chars().count() == text.len() { text } else { kept.as_bytes() })
     }),
     ("initials", "s", |call, args| {
         call.text(
-            s(args, 0).split_whitespace().filter_map(|word| word.bytes().next()).map(char::from).collect::<String>(),
+            bytes(args, 0)
+                .split(|byte| char::from(*byte).is_whitespace())
+                .filter_map(|word| word.first().copied())
+                .map(char::from)
+                .collect::<String>(),
         )
     }),
     ("swapcase", "s", |call, args| call.text(swapcase(s(args, 0)))),
     ("snakecase", "s", |call, args| call.text(delimited(s(args, 0), '_'))),
     ("kebabcase", "s", |call, args| call.text(delimited(s(args, 0), '-'))),
     ("camelcase", "s", |call, args| call.text(camelcase(s(args, 0)))),
-    ("substr", "iis", |call, args| call.text(substring(int(args, 0), int(args, 1), s(args, 2))?)),
-    ("trunc", "is", |call, args| call.text(truncate(int(args, 0), s(args, 1)))),
-    ("abbrev", "is", |call, args| call.text(abbreviate(0, int(args, 0), s(args, 1)))),
-    ("abbrevboth", "iis", |call, args| call.text(abbreviate(int(args, 0), int(args, 1), s(args, 2)))),
-    ("wrap", "is", |call, args| wrap(call, s(args, 1), int(args, 0), "\n", false)),
-    ("wrapWith", "iss", |call, args| wrap(call, s(args, 2), int(args, 0), s(args, 1), true)),
+    ("substr", "iis", |call, args| call.text(substring(int(args, 0), int(args, 1), bytes(args, 2))?)),
+    ("trunc", "is", |call, args| call.text(truncate(int(args, 0), bytes(args, 1)))),
+    ("abbrev", "is", |call, args| call.text(abbreviate(0, int(args, 0), bytes(args, 1)))),
+    ("abbrevboth", "iis", |call, args| call.text(abbreviate(int(args, 0), int(args, 1), bytes(args, 2)))),
+    ("wrap", "is", |call, args| wrap(call, bytes(args, 1), int(args, 0), b"\n", false)),
+    ("wrapWith", "iss", |call, args| wrap(call, bytes(args, 2), int(args, 0), bytes(args, 1), true)),
     ("repeat", "is", repeat),
-    ("indent", "is", |call, args| indent(call, int(args, 0), s(args, 1), "")),
-    ("nindent", "is", |call, args| indent(call, int(args, 0), s(args, 1), "\n")),
+    ("indent", "is", |call, args| indent(call, int(args, 0), bytes(args, 1), b"")),
+    ("nindent", "is", |call, args| indent(call, int(args, 0), bytes(args, 1), b"\n")),
     ("replace", "sss", replace),
     ("plural", "ssi", |_, args| Ok(any(args, usize::from(int(args, 2) != 1)).clone())),
-    ("contains", "ss", |_, args| Ok(Value::Bool(s(args, 1).contains(s(args, 0))))),
-    ("hasPrefix", "ss", |_, args| Ok(Value::Bool(s(args, 1).starts_with(s(args, 0))))),
-    ("hasSuffix", "ss", |_, args| Ok(Value::Bool(s(args, 1).ends_with(s(args, 0))))),
-    ("quote", "*a", |call, args| quote(call, args, gofmt::quote)),
-    ("squote", "*a", |call, args| quote(call, args, |text| format!("'{text}'"))),
+    ("contains", "ss", |_, args| Ok(Value::Bool(bytes(args, 1).contains_str(bytes(args, 0))))),
+    ("hasPrefix", "ss", |_, args| Ok(Value::Bool(bytes(args, 1).starts_with(bytes(args, 0))))),
+    ("hasSuffix", "ss", |_, args| Ok(Value::Bool(bytes(args, 1).ends_with(bytes(args, 0))))),
+    ("quote", "*a", quote),
+    ("squote", "*a", |call, args| {
+        let given = args.iter().filter(|v| !v.is_nil()).map(|v| Ok([b"'", call.display(v)?.as_bytes(), b"'"].concat()));
+        let given = given.collect::<Result<Vec<_>, Fault>>()?;
+        call.text(given.join(&b' '))
+    }),
     ("cat", "*a", |call, args| {
-        let given: Vec<String> =
+        let given: Vec<ByteString> =
             args.iter().filter(|v| !v.is_nil()).map(|v| call.display(v)).collect::<Result<_, _>>()?;
-        call.text(given.join(" "))
+        call.text(bstr::join(" ", given))
     }),
     ("join", "sa", |call, args| {
         let parts = strings(call, any(args, 1))?;
-        call.run.string(parts.iter().map(|p| p.len() + s(args, 0).len()).sum())?;
-        call.text(parts.join(s(args, 0)))
+        call.run.string(parts.iter().map(|p| p.len() + bytes(args, 0).len()).sum())?;
+        call.text(bstr::join(bytes(args, 0), parts))
     }),
-    ("split", "ss", |call, args| {
-        numbered(call, s(args, 1).split(s(args, 0)).map(str::to_string).collect(), s(args, 0))
-    }),
-    ("splitn", "sis", |call, args| {
-        let (sep, n, text) = (s(args, 0), int(args, 1), s(args, 2));
-        let parts = match usize::try_from(n) {
-            Ok(0) => Vec::new(),
-            Ok(n) => text.splitn(n, sep).map(str::to_string).collect(),
-            Err(_) => text.split(sep).map(str::to_string).collect(),
-        };
-        numbered(call, parts, sep)
-    }),
-    ("splitList", "ss", |call, args| {
-        let parts = pieces(s(args, 1), s(args, 0));
-        call.strings(parts)
-    }),
+    ("split", "ss", |call, args| numbered(call, pieces(call, bytes(args, 1), bytes(args, 0), -1))),
+    ("splitn", "sis", |call, args| numbered(call, pieces(call, bytes(args, 2), bytes(args, 0), int(args, 1)))),
+    ("splitList", "ss", |call, args| call.strings(pieces(call, bytes(args, 1), bytes(args, 0), -1))),
     ("toStrings", "a", |call, args| {
         let parts = strings(call, any(args, 0))?;
         call.strings(parts)
@@ -100,26 +98,30 @@ pub(super) const FUNCTIONS: &[Entry] = &[
 fn trim_all(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     // A set, since both texts can be long.
     let cut: std::collections::HashSet<char> = s(args, 0).chars().collect();
-    call.text(s(args, 1).trim_matches(|c| cut.contains(&c)))
+    call.text(string(args, 1).trim_by(|c| cut.contains(&c)))
 }
 
-/// `strings.Split`, where an empty separator splits between characters.
-fn pieces(text: &str, sep: &str) -> Vec<String> {
-    if sep.is_empty() {
-        return text.chars().map(String::from).collect();
+/// `strings.SplitN`, where an empty separator splits between characters. Stops at one piece more than a list may have.
+fn pieces(call: &Call<'_, '_>, text: &[u8], sep: &[u8], count: i64) -> Vec<ByteString> {
+    let count = usize::try_from(count).unwrap_or(usize::MAX).min(call.run.limits.collection_items.saturating_add(1));
+    if count == 0 || !sep.is_empty() {
+        return text.splitn_str(count, sep).map(Into::into).collect();
     }
-    text.split(sep).map(str::to_string).collect()
+    let mut parts: Vec<ByteString> = rune_slices(text).take(count - 1).map(Into::into).collect();
+    let rest = &text[parts.iter().map(ByteString::len).sum()..];
+    parts.extend((!rest.is_empty()).then(|| rest.into()));
+    parts
 }
 
-fn numbered(call: &mut Call<'_, '_>, parts: Vec<String>, sep: &str) -> Answer {
-    let parts: Vec<String> = if sep.is_empty() { parts.into_iter().filter(|p| !p.is_empty()).collect() } else { parts };
+fn numbered(call: &mut Call<'_, '_>, parts: Vec<ByteString>) -> Answer {
+    call.run.allocate(parts.iter().map(|part| part.len() + part.view_size()).sum())?;
     call.run.items(parts.len())?;
     let entries = parts.into_iter().enumerate().map(|(i, part)| (format!("_{i}").into(), Value::str(part)));
     Ok(Value::map_of(MapKind::Str, entries.collect()))
 }
 
 /// sprig's `strslice`: the elements as strings, nil left out.
-pub(super) fn strings(call: &mut Call<'_, '_>, value: &Value) -> Result<Vec<String>, Fault> {
+pub(super) fn strings(call: &mut Call<'_, '_>, value: &Value) -> Result<Vec<ByteString>, Fault> {
     Ok(match value {
         Value::List(list) if matches!(list.elem, Elem::Any | Elem::NilAny) => {
             let mut parts = Vec::with_capacity(list.items.len());
@@ -129,17 +131,17 @@ pub(super) fn strings(call: &mut Call<'_, '_>, value: &Value) -> Result<Vec<Stri
             parts
         }
         Value::List(list) => list.items.iter().map(|item| call.strval(item)).collect::<Result<_, _>>()?,
-        Value::Bytes(bytes) => bytes.iter().map(ToString::to_string).collect(),
+        Value::Bytes(bytes) => bytes.iter().map(|byte| byte.to_string().into()).collect(),
         Value::Nil => Vec::new(),
         other => vec![call.strval(other)?],
     })
 }
 
-fn quote(call: &mut Call<'_, '_>, args: &[Value], quote: fn(&str) -> String) -> Answer {
+fn quote(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let mut parts = Vec::new();
     for value in args.iter().filter(|value| !value.is_nil()) {
         let text = call.strval(value)?;
-        parts.push(quote(&text));
+        parts.push(gofmt::quote_bytes(text.as_bytes()));
     }
     call.text(parts.join(" "))
 }
@@ -348,20 +350,12 @@ fn lower(c: char) -> char {
     c.to_lowercase().next().unwrap_or(c)
 }
 
-/// A slice by bytes that never cuts a character: the part before the cut is kept.
-fn cut(text: &str, from: usize, to: usize) -> &str {
-    let floor = |mut at: usize| {
-        at = at.min(text.len());
-        while !text.is_char_boundary(at) {
-            at -= 1;
-        }
-        at
-    };
-    let (from, to) = (floor(from), floor(to));
-    if from >= to { "" } else { &text[from..to] }
+/// A slice by bytes, which can split a character, as in Go.
+fn cut(text: &[u8], from: usize, to: usize) -> &[u8] {
+    text.get(from..to.min(text.len())).unwrap_or_default()
 }
 
-fn substring(start: i64, end: i64, text: &str) -> Result<&str, Fault> {
+fn substring(start: i64, end: i64, text: &[u8]) -> Result<&[u8], Fault> {
     let length = text.len();
     let out_of_range =
         |range: String| Err(Fault::message(format!("runtime error: slice bounds out of range [{range}")));
@@ -377,7 +371,7 @@ fn substring(start: i64, end: i64, text: &str) -> Result<&str, Fault> {
     }
 }
 
-fn truncate(count: i64, text: &str) -> &str {
+fn truncate(count: i64, text: &[u8]) -> &[u8] {
     let size = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
     if count < 0 && text.len() > size {
         return cut(text, text.len() - size, text.len());
@@ -386,10 +380,10 @@ fn truncate(count: i64, text: &str) -> &str {
 }
 
 /// `abbrev` and `abbrevboth` of the goutils library, which counts bytes.
-fn abbreviate(offset: i64, width: i64, text: &str) -> String {
+fn abbreviate(offset: i64, width: i64, text: &[u8]) -> Vec<u8> {
     let length = i64::try_from(text.len()).unwrap_or(i64::MAX);
     if width < 4 || (offset > 0 && width < 7) || length <= width {
-        return text.to_string();
+        return text.to_vec();
     }
     let at = |position: i64| usize::try_from(position).unwrap_or(0);
     let mut offset = offset.min(length);
@@ -397,24 +391,23 @@ fn abbreviate(offset: i64, width: i64, text: &str) -> String {
         offset = length - (width - 3);
     }
     if offset <= 4 {
-        return format!("{}...", cut(text, 0, at(width - 3)));
+        return [cut(text, 0, at(width - 3)), b"..."].concat();
     }
     if offset + width - 3 < length {
-        return format!("...{}", abbreviate(0, width - 3, cut(text, at(offset), text.len())));
+        return [b"...", &abbreviate(0, width - 3, cut(text, at(offset), text.len()))[..]].concat();
     }
-    format!("...{}", cut(text, at(length - (width - 3)), text.len()))
+    [b"...", cut(text, at(length - (width - 3)), text.len())].concat()
 }
 
 /// `WrapCustom` of goutils, which counts bytes; `break_words` cuts words that are longer than a line.
-fn wrap(call: &mut Call<'_, '_>, text: &str, width: i64, newline: &str, break_words: bool) -> Answer {
+fn wrap(call: &mut Call<'_, '_>, text: &[u8], width: i64, newline: &[u8], break_words: bool) -> Answer {
     let width = usize::try_from(width.max(1)).unwrap_or(usize::MAX);
-    let bytes = text.as_bytes();
-    call.run.charge(bytes.len() as u64 / 16)?;
-    let newline = if newline.is_empty() { "\n" } else { newline };
-    let mut out = String::new();
+    call.run.charge(text.len() as u64 / 16)?;
+    let newline = if newline.is_empty() { b"\n" } else { newline };
+    let mut out = Vec::new();
     let mut offset = 0;
-    while bytes.len().saturating_sub(offset) > width {
-        let rest = &bytes[offset..];
+    while text.len().saturating_sub(offset) > width {
+        let rest = &text[offset..];
         if rest.first() == Some(&b' ') {
             offset += 1;
             continue;
@@ -441,24 +434,29 @@ fn repeat(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let Ok(count) = usize::try_from(int(args, 0)) else {
         return Err(Fault::message("strings: negative Repeat count"));
     };
-    let text = s(args, 1);
+    let text = bytes(args, 1);
     call.run.string(text.len().saturating_mul(count))?;
-    Ok(Value::str(text.repeat(count)))
+    call.output(text.repeat(count).into())
 }
 
-fn indent(call: &mut Call<'_, '_>, spaces: i64, text: &str, before: &str) -> Answer {
+fn indent(call: &mut Call<'_, '_>, spaces: i64, text: &[u8], before: &[u8]) -> Answer {
     let Ok(spaces) = usize::try_from(spaces) else {
         return Err(Fault::message("strings: negative Repeat count"));
     };
     let lines = text.bytes().filter(|b| *b == b'\n').count() + 1;
     call.run.string(lines.saturating_mul(spaces).saturating_add(text.len()))?;
     let pad = " ".repeat(spaces);
-    Ok(Value::str(format!("{before}{pad}{}", text.replace('\n', &format!("\n{pad}")))))
+    call.output([before, pad.as_bytes(), &text.replace("\n", format!("\n{pad}"))].concat().into())
 }
 
 fn replace(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
-    let (old, new, text) = (s(args, 0), s(args, 1), s(args, 2));
-    let places = if old.is_empty() { text.chars().count() + 1 } else { text.matches(old).count() };
+    let (old, new, text) = (bytes(args, 0), bytes(args, 1), bytes(args, 2));
+    let places = if old.is_empty() { runes(text).count() + 1 } else { text.find_iter(old).count() };
     call.run.string(places.saturating_mul(new.len()).saturating_add(text.len()))?;
-    Ok(Value::str(text.replace(old, new)))
+    let replaced = if old.is_empty() {
+        bstr::concat(rune_slices(text).flat_map(|rune| [new, rune]).chain([new]))
+    } else {
+        text.replace(old, new)
+    };
+    call.output(replaced.into())
 }

@@ -1,9 +1,14 @@
 //! `fmt.Sprintf`, `fmt.Sprint` and `fmt.Sprintln` on template values.
 
-use std::fmt::Write as _;
+use std::io::Write as _;
 
-use super::{float, quote, quote_ascii, quote_with, write_value};
-use crate::value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value};
+use bstr::ByteVec as _;
+
+use super::{float, quote_ascii, quote_bytes, quote_with, write_value};
+use crate::{
+    string::{rune_slices, runes},
+    value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
+};
 
 /// Widest padding and precision that an argument of the format may ask for, as in Go. One that is written in the format
 /// may have another digit behind a number that is not larger than this, as in Go.
@@ -23,12 +28,12 @@ struct Spec {
 }
 
 /// `fmt.Sprint`: spaces only between operands of which neither is a string.
-pub(crate) fn print(args: &[Value]) -> Option<String> {
-    let mut out = String::new();
+pub(crate) fn print(args: &[Value]) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
     for (i, arg) in args.iter().enumerate() {
         let is_string = matches!(arg, Value::Str(_));
         if i > 0 && !is_string && !matches!(args[i - 1], Value::Str(_)) {
-            out.push(' ');
+            out.push_char(' ');
         }
         write_value(&mut out, arg, 0).then_some(())?;
     }
@@ -36,22 +41,23 @@ pub(crate) fn print(args: &[Value]) -> Option<String> {
 }
 
 /// `fmt.Sprintln`.
-pub(crate) fn println(args: &[Value]) -> Option<String> {
-    let mut out = String::new();
+pub(crate) fn println(args: &[Value]) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
     for (i, arg) in args.iter().enumerate() {
         if i > 0 {
-            out.push(' ');
+            out.push_char(' ');
         }
         write_value(&mut out, arg, 0).then_some(())?;
     }
-    out.push('\n');
+    out.push_char('\n');
     Some(out)
 }
 
 /// `fmt.Sprintf`. `None` if a value nests too deep.
-pub(crate) fn printf(format: &str, args: &[Value]) -> Option<String> {
-    let mut out = String::new();
-    let chars: Vec<char> = format.chars().collect();
+pub(crate) fn printf(format: impl AsRef<[u8]>, args: &[Value]) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
+    let runes: Vec<_> = runes(format.as_ref()).collect();
+    let chars: Vec<char> = runes.iter().map(|rune| rune.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
     let mut i = 0;
     let mut arg = 0;
     let mut reordered = false;
@@ -59,7 +65,10 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> Option<String> {
     let last_bracket = chars.iter().rposition(|c| *c == ']');
     while i < chars.len() {
         if chars[i] != '%' {
-            out.push(chars[i]);
+            match runes[i] {
+                Ok(c) => out.push_char(c),
+                Err(byte) => out.push(byte),
+            }
             i += 1;
             continue;
         }
@@ -153,7 +162,7 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> Option<String> {
         };
         i += 1;
         match verb {
-            '%' => out.push('%'),
+            '%' => out.push_char('%'),
             _ if !good_index => {
                 let _ = write!(out, "%!{verb}(BADINDEX)");
             }
@@ -178,11 +187,11 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> Option<String> {
                 out.push_str("<nil>");
             } else {
                 out.push_str(value.type_name());
-                out.push('=');
+                out.push_char('=');
                 write_value(&mut out, value, 0).then_some(())?;
             }
         }
-        out.push(')');
+        out.push_char(')');
     }
     Some(out)
 }
@@ -202,40 +211,39 @@ fn digits(chars: &[char], i: &mut usize) -> Option<usize> {
     (*i > start).then_some(value)
 }
 
-fn pad(out: &mut String, spec: &Spec, text: &str, zero_allowed: bool) {
-    let width = spec.width.unwrap_or(0);
-    let length = text.chars().count();
-    let fill = width.saturating_sub(length);
+fn pad(out: &mut Vec<u8>, spec: &Spec, text: impl AsRef<[u8]>, zero_allowed: bool) {
+    let text = text.as_ref();
+    let fill = spec.width.map_or(0, |width| width.saturating_sub(runes(text).count()));
     if spec.minus {
         out.push_str(text);
-        out.extend(std::iter::repeat_n(' ', fill));
+        out.extend(std::iter::repeat_n(b' ', fill));
     } else if spec.zero && zero_allowed {
-        let (sign, digits) = match text.chars().next() {
-            Some('+' | '-' | ' ') => text.split_at(1),
-            _ => ("", text),
+        let (sign, digits) = match text.first() {
+            Some(b'+' | b'-' | b' ') => text.split_at(1),
+            _ => text.split_at(0),
         };
         out.push_str(sign);
-        out.extend(std::iter::repeat_n('0', fill));
+        out.extend(std::iter::repeat_n(b'0', fill));
         out.push_str(digits);
     } else {
-        out.extend(std::iter::repeat_n(' ', fill));
+        out.extend(std::iter::repeat_n(b' ', fill));
         out.push_str(text);
     }
 }
 
 /// The value is shown as by `%v`, with the width and precision that the verb had.
-fn bad_verb(out: &mut String, spec: &Spec, verb: char, value: &Value) -> Option<()> {
+fn bad_verb(out: &mut Vec<u8>, spec: &Spec, verb: char, value: &Value) -> Option<()> {
     if value.is_nil() {
         let _ = write!(out, "%!{verb}(<nil>)");
         return Some(());
     }
     let _ = write!(out, "%!{verb}({}=", value.type_name());
     format_value(out, &Spec { sharp: false, ..spec.clone() }, 'v', value, 0)?;
-    out.push(')');
+    out.push_char(')');
     Some(())
 }
 
-fn format_value(out: &mut String, spec: &Spec, verb: char, value: &Value, depth: usize) -> Option<()> {
+fn format_value(out: &mut Vec<u8>, spec: &Spec, verb: char, value: &Value, depth: usize) -> Option<()> {
     if depth > VALUE_DEPTH_MAX || out.len() > VALUE_TEXT_MAX {
         return None;
     }
@@ -260,21 +268,21 @@ fn format_value(out: &mut String, spec: &Spec, verb: char, value: &Value, depth:
         },
         Value::Int(i) | Value::Int64(i) => return format_int(out, spec, verb, *i, value),
         Value::Float(f) => return format_float(out, spec, verb, *f, value),
-        Value::Str(s) => return format_str(out, spec, verb, s, value),
+        Value::Str(s) => return format_str(out, spec, verb, s.as_bytes(), value),
         Value::Bytes(bytes) => match verb {
             'v' | 'd' => {
-                let mut text = String::new();
+                let mut text = Vec::new();
                 write_value(&mut text, value, 0).then_some(())?;
                 pad(out, spec, &text, false);
             }
-            _ => return format_str(out, spec, verb, &String::from_utf8_lossy(bytes), value),
+            _ => return format_str(out, spec, verb, bytes, value),
         },
         Value::List(list) => {
             if spec.sharp && verb == 'v' {
                 out.push_str(value.type_name());
-                out.push('{');
+                out.push_char('{');
             } else {
-                out.push('[');
+                out.push_char('[');
             }
             for (i, item) in list.items.iter().enumerate() {
                 if i > 0 {
@@ -282,31 +290,31 @@ fn format_value(out: &mut String, spec: &Spec, verb: char, value: &Value, depth:
                 }
                 format_value(out, spec, verb, item, depth + 1)?;
             }
-            out.push(if spec.sharp && verb == 'v' { '}' } else { ']' });
+            out.push_char(if spec.sharp && verb == 'v' { '}' } else { ']' });
         }
         Value::Map(map) => {
             let go_syntax = spec.sharp && verb == 'v';
             out.push_str(if go_syntax { value.type_name() } else { "map" });
-            out.push(if go_syntax { '{' } else { '[' });
+            out.push_char(if go_syntax { '{' } else { '[' });
             for (i, (key, item)) in map.pairs().iter().enumerate() {
                 if i > 0 {
                     out.push_str(if go_syntax { ", " } else { " " });
                 }
                 format_value(out, spec, verb, &Value::Str(key.clone()), depth + 1)?;
-                out.push(':');
+                out.push_char(':');
                 format_value(out, spec, verb, item, depth + 1)?;
             }
-            out.push(if go_syntax { '}' } else { ']' });
+            out.push_char(if go_syntax { '}' } else { ']' });
         }
         Value::Object(object) => match (object.as_int(), verb) {
             (Some(i), 'd' | 'x' | 'X' | 'o' | 'b') => return format_int(out, spec, verb, i, value),
-            _ => return format_str(out, spec, verb, &object.display(), value),
+            _ => return format_str(out, spec, verb, object.display().as_bytes(), value),
         },
     }
     Some(())
 }
 
-fn format_int(out: &mut String, spec: &Spec, verb: char, i: i64, value: &Value) -> Option<()> {
+fn format_int(out: &mut Vec<u8>, spec: &Spec, verb: char, i: i64, value: &Value) -> Option<()> {
     let magnitude = i.unsigned_abs();
     let (mut digits, prefix) = match verb {
         'd' | 'v' => (magnitude.to_string(), ""),
@@ -345,11 +353,11 @@ fn format_int(out: &mut String, spec: &Spec, verb: char, i: i64, value: &Value) 
         let fill = spec.width.unwrap_or(0).saturating_sub(used);
         digits.insert_str(0, &"0".repeat(fill));
     }
-    pad(out, spec, &format!("{sign}{prefix}{digits}"), false);
+    pad(out, spec, format!("{sign}{prefix}{digits}"), false);
     Some(())
 }
 
-fn format_float(out: &mut String, spec: &Spec, verb: char, f: f64, value: &Value) -> Option<()> {
+fn format_float(out: &mut Vec<u8>, spec: &Spec, verb: char, f: f64, value: &Value) -> Option<()> {
     let magnitude = f.abs();
     let precision = spec.precision.unwrap_or(6);
     let (fraction, zeros) = (precision.min(FRACTION_MAX), "0".repeat(precision.saturating_sub(FRACTION_MAX)));
@@ -376,7 +384,7 @@ fn format_float(out: &mut String, spec: &Spec, verb: char, f: f64, value: &Value
         (false, false, true) => " ",
         _ => "",
     };
-    pad(out, spec, &format!("{sign}{text}"), f.is_finite());
+    pad(out, spec, format!("{sign}{text}"), f.is_finite());
     Some(())
 }
 
@@ -441,26 +449,33 @@ fn general(f: f64, precision: usize) -> String {
     trimmed(&format!("{f:.decimals$}"))
 }
 
-fn format_str(out: &mut String, spec: &Spec, verb: char, text: &str, value: &Value) -> Option<()> {
-    let cut: String;
+fn can_backquote(c: char) -> bool {
+    c == '\t' || !(c.is_ascii_control() || c == '`' || c == '\u{feff}')
+}
+
+fn format_str(out: &mut Vec<u8>, spec: &Spec, verb: char, text: &[u8], value: &Value) -> Option<()> {
     let text = match spec.precision {
         Some(precision) if matches!(verb, 's' | 'v' | 'q') => {
-            cut = text.chars().take(precision).collect();
-            cut.as_str()
+            &text[..rune_slices(text).take(precision).map(<[u8]>::len).sum()]
         }
         _ => text,
     };
     match verb {
-        'v' if spec.sharp => pad(out, spec, &quote(text), false),
+        'v' if spec.sharp => pad(out, spec, quote_bytes(text), false),
         's' | 'v' => pad(out, spec, text, true),
-        'q' if spec.sharp && !text.contains(['`', '\n']) => pad(out, spec, &format!("`{text}`"), true),
-        'q' if spec.plus => pad(out, spec, &quote_ascii(text), true),
-        'q' => pad(out, spec, &quote(text), true),
+        'q' if spec.sharp && runes(text).all(|rune| rune.is_ok_and(can_backquote)) => {
+            pad(out, spec, [b"`", text, b"`"].concat(), true)
+        }
+        'q' if spec.plus => pad(out, spec, quote_ascii(text), true),
+        'q' => pad(out, spec, quote_bytes(text), true),
         'x' | 'X' => {
-            let mut hex = String::new();
-            for (i, byte) in text.bytes().take(spec.precision.unwrap_or(usize::MAX)).enumerate() {
+            let mut hex = Vec::new();
+            for (i, byte) in text.iter().take(spec.precision.unwrap_or(usize::MAX)).enumerate() {
                 if spec.space && i > 0 {
-                    hex.push(' ');
+                    hex.push(b' ');
+                }
+                if spec.sharp && (spec.space || i == 0) {
+                    let _ = write!(hex, "0{verb}");
                 }
                 let _ = if verb == 'x' { write!(hex, "{byte:02x}") } else { write!(hex, "{byte:02X}") };
             }
@@ -484,8 +499,8 @@ mod tests {
                     let _ = printf(&format, &[value]);
                 }
             }
-            let _ = printf(&format!("%.*{verb}"), &[Value::Int(65_536), Value::Float(0.000_1)]);
-            let _ = printf(&format!("%*{verb}"), &[Value::Int(i64::MIN), Value::Float(0.000_1)]);
+            let _ = printf(format!("%.*{verb}"), &[Value::Int(65_536), Value::Float(0.000_1)]);
+            let _ = printf(format!("%*{verb}"), &[Value::Int(i64::MIN), Value::Float(0.000_1)]);
         }
     }
 }

@@ -2,13 +2,15 @@
 
 use std::{fmt, rc::Rc};
 
+use crate::string::ByteString;
+
 /// One named template: a file, or a `define`/`block` in it.
 pub(crate) struct Tree {
     pub(crate) name: Rc<str>,
     /// The file it was written in.
     pub(crate) file: Rc<str>,
     /// The whole text of that file.
-    pub(crate) text: Rc<str>,
+    pub(crate) text: ByteString,
     pub(crate) root: Vec<Node>,
 }
 
@@ -35,7 +37,7 @@ pub(crate) fn position(text: &str, pos: usize) -> (usize, usize) {
 }
 
 pub(crate) enum Node {
-    Text { pos: usize, text: Rc<str> },
+    Text { pos: usize, text: ByteString },
     Action { pos: usize, pipe: Pipe },
     If(Branch),
     With(Branch),
@@ -81,7 +83,7 @@ pub(crate) enum Expr {
     Str {
         pos: usize,
         quoted: String,
-        text: Rc<str>,
+        text: ByteString,
     },
     Field {
         pos: usize,

@@ -1,5 +1,7 @@
 //! Text to tokens, with the rules of Go's `text/template/parse`: delimiters, trim markers, comments and literals.
 
+use std::borrow::Cow;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Error,
@@ -39,16 +41,16 @@ pub(crate) enum Kind {
 
 /// A token. `text` is the source text, or the message of an error.
 #[derive(Clone, Debug)]
-pub(crate) struct Token {
+pub(crate) struct Token<'a> {
     pub(crate) kind: Kind,
     /// Byte offset in the template.
     pub(crate) pos: usize,
     /// Line, counted from 1.
     pub(crate) line: usize,
-    pub(crate) text: String,
+    pub(crate) text: Cow<'a, str>,
 }
 
-impl std::fmt::Display for Token {
+impl std::fmt::Display for Token<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.kind {
             Kind::Eof => f.write_str("EOF"),
@@ -99,7 +101,7 @@ struct Lexer<'a> {
     /// Up to where lines were counted.
     counted: usize,
     parens: usize,
-    tokens: Vec<Token>,
+    tokens: Vec<Token<'a>>,
 }
 
 enum Stop {
@@ -108,7 +110,7 @@ enum Stop {
 }
 
 /// All tokens of a template. The last one is always `Eof` or `Error`.
-pub(crate) fn lex(text: &str) -> Vec<Token> {
+pub(crate) fn lex(text: &str) -> Vec<Token<'_>> {
     let mut lexer = Lexer { text, pos: 0, start: 0, line: 1, counted: 0, parens: 0, tokens: Vec::new() };
     while lexer.text_then_action().is_ok() {}
     lexer.tokens
@@ -142,7 +144,7 @@ impl Lexer<'_> {
 
     fn emit(&mut self, kind: Kind) {
         self.count_lines(self.start);
-        let text = self.text[self.start..self.pos].to_string();
+        let text = self.text[self.start..self.pos].into();
         self.tokens.push(Token { kind, pos: self.start, line: self.line, text });
         self.count_lines(self.pos);
         self.start = self.pos;
@@ -154,13 +156,13 @@ impl Lexer<'_> {
 
     fn error(&mut self, message: String) -> Result<(), Stop> {
         self.count_lines(self.start);
-        self.tokens.push(Token { kind: Kind::Error, pos: self.start, line: self.line, text: message });
+        self.tokens.push(Token { kind: Kind::Error, pos: self.start, line: self.line, text: message.into() });
         Err(Stop::Done)
     }
 
     /// Text up to the next action, and that action. `Err` ends the token list.
     fn text_then_action(&mut self) -> Result<(), Stop> {
-        let Some(offset) = self.rest().find("{{") else {
+        let Some(offset) = bstr::ByteSlice::find(self.rest().as_bytes(), "{{") else {
             self.pos = self.text.len();
             if self.pos > self.start {
                 self.emit(Kind::Text);

@@ -129,7 +129,14 @@ impl Emitter {
                 }
                 // A scalar's own lines are indented below its collection.
                 let own = if place == Place::Root { 2 } else { indent + 2 };
-                self.string(text, own, false);
+                if self.v3 && !text.is_utf8() {
+                    self.binary(text.as_bytes(), own);
+                } else {
+                    self.string(text, own, false);
+                }
+            }
+            Value::Bytes(bytes) if self.v3 => {
+                self.node(&Value::ints(bytes.iter().map(|byte| (*byte).into())), place, indent, depth + 1)?
             }
             Value::Bytes(bytes) => {
                 use base64::Engine as _;
@@ -197,6 +204,17 @@ impl Emitter {
             Style::Double => self.double(text, indent, !is_key),
             Style::Literal => self.literal(text, indent),
         }
+    }
+
+    /// Version 3 writes a string that is not UTF-8 as base64, in lines of 70 characters.
+    fn binary(&mut self, bytes: &[u8], indent: usize) {
+        use base64::Engine as _;
+        let mut text = base64::engine::general_purpose::STANDARD.encode(bytes);
+        if text.len() >= 70 {
+            text = text.as_bytes().chunks(70).map(|line| String::from_utf8_lossy(line) + "\n").collect();
+        }
+        self.push("!!binary ");
+        self.string(&text, indent, false);
     }
 
     fn folds(&self, allowed: bool, spaces: bool) -> bool {

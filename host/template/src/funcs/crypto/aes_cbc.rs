@@ -9,31 +9,31 @@ use rand_chacha::rand_core::Rng as _;
 
 use crate::{
     exec::Fault,
-    funcs::{Answer, Call, s},
+    funcs::{Answer, Call, bytes},
     value::Value,
 };
 
 const BLOCK: usize = 16;
 
-fn cipher(password: &str) -> Aes256 {
+fn cipher(password: &[u8]) -> Aes256 {
     let mut key = [0_u8; 32];
-    for (slot, byte) in key.iter_mut().zip(password.bytes()) {
+    for (slot, byte) in key.iter_mut().zip(password.iter().copied()) {
         *slot = byte;
     }
     Aes256::new(&key.into())
 }
 
 pub(super) fn encrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
-    let text = s(args, 1);
+    let text = bytes(args, 1);
     if text.is_empty() {
         return Ok(Value::str(""));
     }
     call.run.charge(text.len() as u64 / 16)?;
     call.run.string(text.len() * 2)?;
-    let cipher = cipher(s(args, 0));
+    let cipher = cipher(bytes(args, 0));
     let mut previous = [0_u8; BLOCK];
     call.run.rng.fill_bytes(&mut previous);
-    let mut content = text.as_bytes().to_vec();
+    let mut content = text.to_vec();
     let padding = BLOCK - content.len() % BLOCK;
     content.resize(content.len() + padding, padding as u8);
     let mut out = previous.to_vec();
@@ -49,20 +49,20 @@ pub(super) fn encrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
 }
 
 pub(super) fn decrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
-    let text = s(args, 1);
+    let text = bytes(args, 1);
     if text.is_empty() {
         return Ok(Value::str(""));
     }
     call.run.charge(text.len() as u64 / 16)?;
     call.run.string(text.len())?;
-    let bytes = STANDARD.decode(text).map_err(|error| Fault::message(format!("illegal base64 data: {error}")))?;
-    let (blocks, rest) = bytes.as_chunks::<BLOCK>();
+    let data = STANDARD.decode(text).map_err(|error| Fault::message(format!("illegal base64 data: {error}")))?;
+    let (blocks, rest) = data.as_chunks::<BLOCK>();
     let Some((first, blocks)) = blocks.split_first().filter(|(_, more)| rest.is_empty() && !more.is_empty()) else {
         return Err(Fault::message("crypto/cipher: input not full blocks"));
     };
-    let cipher = cipher(s(args, 0));
+    let cipher = cipher(bytes(args, 0));
     let mut previous = *first;
-    let mut out = Vec::with_capacity(bytes.len());
+    let mut out = Vec::with_capacity(data.len());
     for block in blocks {
         let mut array = (*block).into();
         cipher.decrypt_block(&mut array);
@@ -74,5 +74,5 @@ pub(super) fn decrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let Some(length) = out.len().checked_sub(padding) else {
         return Err(Fault::message("the text was not encrypted with this password"));
     };
-    call.text(String::from_utf8_lossy(&out[..length]).into_owned())
+    call.text(&out[..length])
 }

@@ -8,8 +8,6 @@ mod generate;
 mod key;
 mod prime;
 
-use std::rc::Rc;
-
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use key::PrivateKey;
 use rand_chacha::rand_core::Rng as _;
@@ -19,6 +17,7 @@ use crate::{
     funcs::{Answer, Call, Entry, any, date::utc_stamp, int, s},
     object::Object,
     options::CertificateKeys,
+    string::ByteString,
     value::Value,
 };
 
@@ -86,7 +85,7 @@ fn new_key(call: &mut Call<'_, '_>) -> Result<PrivateKey, Fault> {
 struct Request<'a> {
     name: &'a str,
     ips: Vec<Vec<u8>>,
-    dns: Vec<Rc<str>>,
+    dns: Vec<ByteString>,
     days: i64,
     is_ca: bool,
 }

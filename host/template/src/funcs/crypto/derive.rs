@@ -4,7 +4,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 
 use crate::{
     exec::Fault,
-    funcs::{Answer, Call, int, s},
+    funcs::{Answer, Call, bytes, int, s},
 };
 
 const SCOPE: &[u8] = b"com.lyndir.masterpassword";
@@ -17,19 +17,19 @@ pub(super) fn derive_password(call: &mut Call<'_, '_>, args: &[crate::value::Val
     let Some(templates) = templates(kind) else {
         return call.text(format!("cannot find password template {kind}"));
     };
-    let (password, user, site) = (s(args, 2), s(args, 3), s(args, 4));
+    let (password, user, site) = (bytes(args, 2), bytes(args, 3), bytes(args, 4));
     let Ok(counter) = u32::try_from(int(args, 0)) else {
         return Err(Fault::message("the counter must fit into 32 bits"));
     };
     call.run.charge(STEPS)?;
     call.run.allocate(MEMORY)?;
-    let scoped = |text: &str| {
+    let scoped = |text: &[u8]| {
         let length = u32::try_from(text.len()).unwrap_or(u32::MAX);
-        [SCOPE, &length.to_be_bytes(), text.as_bytes()].concat()
+        [SCOPE, &length.to_be_bytes(), text].concat()
     };
     let params = scrypt::Params::new(15, 8, 2).map_err(|_| Fault::message("bad scrypt parameters"))?;
     let mut key = [0_u8; 64];
-    scrypt::scrypt(password.as_bytes(), &scoped(user), &params, &mut key)
+    scrypt::scrypt(password, &scoped(user), &params, &mut key)
         .map_err(|_| Fault::message("failed to derive password"))?;
     let mut mac =
         Hmac::<sha2::Sha256>::new_from_slice(&key).map_err(|_| Fault::message("failed to derive password"))?;
