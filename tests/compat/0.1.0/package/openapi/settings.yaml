@@ -1,0 +1,3 @@
+type: object
+properties:
+  word: {type: string, default: first}
