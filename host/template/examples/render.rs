@@ -15,7 +15,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use barbless_template::{Error, Files, Input, Rendered, RenderedFile, Shown, read_values, render, render_files};
+use barbless_template::{
+    Error, Files, Input, Options, Rendered, RenderedFile, Shown, read_values, render, render_files, render_with,
+};
 use serde_json::{Value, json};
 
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -48,7 +50,9 @@ fn template(chart: &str, values: Option<String>) -> io::Result<String> {
         input.values =
             read_values(&path, &std::fs::read_to_string(&path)?, &input.limits).map_err(io::Error::other)?.into();
     }
-    let rendered = render(&input).map_err(|error| io::Error::other(error.helm()))?;
+    let mut options = Options::default();
+    options.skip_crd_parsing = true;
+    let rendered = render_with(&input, &options).map_err(|error| io::Error::other(error.helm()))?;
     rendered.helm_template(&Shown::default()).map_err(io::Error::other)
 }
 

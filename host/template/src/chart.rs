@@ -18,7 +18,7 @@ use serde_json::{Map, Value as Json};
 pub use archive::unpack;
 pub use ignore::IgnoreRules;
 pub use load::read_values;
-pub(crate) use load::{decode, is_crd, without_bom};
+pub(crate) use load::{is_crd, without_bom};
 #[cfg(test)]
 pub(crate) use tests::tar_of;
 
@@ -38,12 +38,12 @@ struct Chart {
     metadata: Metadata,
     values: Map<String, Json>,
     /// `values.schema.json`.
-    schema: Option<String>,
+    schema: Option<Rc<str>>,
     /// Path below the chart and text.
     templates: Vec<(String, ByteString)>,
     /// What `.Files` shows.
     files: BTreeMap<ByteString, Rc<[u8]>>,
-    crds: Vec<(String, String)>,
+    crds: Vec<(String, Rc<str>)>,
     children: Vec<Self>,
 }
 
@@ -175,11 +175,13 @@ impl Roots {
 fn collect_children(chart: &Chart, path: &str, values: &Value, roots: &Roots, plan: &mut Plan) -> Value {
     Value::dict(chart.children.iter().map(|child| {
         // The same map, not a copy: what a parent sets in its values for a child, the child sees.
-        let inner = match values {
-            Value::Map(map) => map.get(child.name()),
-            _ => None,
-        };
-        let inner = inner.filter(|value| matches!(value, Value::Map(_))).unwrap_or_else(|| Value::dict([]));
+        let mut inner = Value::dict([]);
+        if let Value::Map(parent) = values
+            && let Some(Value::Map(section)) = parent.get(child.name())
+        {
+            inner = Value::map_of(MapKind::SubchartValues, section.entries.borrow().clone());
+            parent.set(child.name(), inner.clone());
+        }
         (child.name(), collect(child, &format!("{path}/charts/{}", child.name()), false, &inner, roots, plan))
     }))
 }
@@ -228,7 +230,7 @@ fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roo
 
 /// What stands in `crds/`, that of a parent before that of its subcharts.
 fn definitions(chart: &Chart, path: &str, into: &mut Vec<(String, String)>) {
-    into.extend(chart.crds.iter().map(|(name, text)| (format!("{path}/{name}"), text.clone())));
+    into.extend(chart.crds.iter().map(|(name, text)| (format!("{path}/{name}"), text.to_string())));
     for child in &chart.children {
         definitions(child, &format!("{path}/charts/{}", child.name()), into);
     }

@@ -19,6 +19,7 @@ pub(crate) mod semver;
 #[cfg(test)]
 mod tests;
 mod text;
+pub(crate) mod values;
 
 use std::{collections::HashMap, sync::LazyLock};
 

@@ -214,7 +214,7 @@ pub(crate) fn parse(source: &str, text: &str, nodes: usize) -> Result<Vec<(Strin
     for Document { line: start, text: piece } in documents(text) {
         // The second of two separators in a row stays in Helm's output, but is no part of the object's text.
         let body = piece.strip_prefix("---").unwrap_or(piece).trim();
-        let skipped = piece.find(body).unwrap_or(0);
+        let skipped = piece.trim_end().len() - body.len();
         let body_line = start + piece[..skipped].matches('\n').count();
         let fail = |line: usize, column: usize, message: String| {
             let line = start + line.max(1) - 1;

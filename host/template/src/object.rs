@@ -115,7 +115,13 @@ impl Object {
     pub(crate) fn display_inside(&self) -> String {
         match self {
             Self::Files(_) => crate::gofmt::display(&self.plain()).unwrap_or_default().to_string(),
-            Self::Capabilities { .. } => "&{capabilities}".into(),
+            Self::Capabilities { kube, apis, helm } => {
+                let fields = [kube, apis, helm].map(|field| match field {
+                    Value::Object(object) => object.display_inside(),
+                    _ => String::new(),
+                });
+                format!("&{{{}}}", fields.join(" "))
+            }
             Self::KubeVersion { version, major, minor } => format!("{{{version} {version} {major} {minor}}}"),
             Self::ApiVersions(set) => format!("[{}]", set.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
             Self::HelmVersion { version } => format!("{{{version}   }}"),

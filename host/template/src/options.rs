@@ -1,4 +1,4 @@
-//! Render settings that a release keeps for its lifetime.
+//! Optional settings of a render.
 
 /// Options of [`render_with`](crate::render_with). Start from `Options::default()` and set fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -6,6 +6,9 @@
 pub struct Options {
     /// The key type of `genCA`, `genSelfSignedCert` and `genSignedCert`.
     pub certificate_keys: CertificateKeys,
+    /// Leaves [`Rendered::crds`](crate::Rendered::crds) empty, for callers that only print. Like `helm template`, they
+    /// need not parse `crds/`, which is most of the work for many charts.
+    pub skip_crd_parsing: bool,
 }
 
 /// The key type of generated certificates. It has no effect on any other random value.

@@ -26,10 +26,9 @@ use crate::{
 pub struct Files(pub BTreeMap<String, Vec<u8>>);
 
 impl Files {
-    /// The text of a file, without a byte order mark; bytes that are not UTF-8 are replaced.
+    /// The text of a UTF-8 or UTF-16 file, without a byte order mark; invalid bytes are replaced.
     pub fn text(&self, path: &str) -> Option<String> {
-        let text = String::from_utf8_lossy(self.0.get(path)?);
-        Some(text.strip_prefix('\u{feff}').unwrap_or(&text).to_string())
+        Some(barbless_yaml::decode_lossy(self.0.get(path)?).into_owned())
     }
 }
 
@@ -351,7 +350,7 @@ fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> 
     }
     warnings.extend(sorted.left_out);
     let mut crds = Vec::new();
-    for (path, text) in &plan.crds {
+    for (path, text) in plan.crds.iter().filter(|_| !options.skip_crd_parsing) {
         crds.extend(manifest::parse(path, text, nodes)?.into_iter().filter_map(|(_, manifest)| manifest));
     }
     Ok(Rendered {
@@ -542,7 +541,9 @@ fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error>
         dot: dot.clone(),
     });
     let crds = input.files.0.keys().filter(|path| chart::is_crd(path));
-    let crds = crds.map(|path| (format!("{name}/{path}"), chart::decode(&input.files.0[path]).into_owned())).collect();
+    let crds = crds
+        .map(|path| (format!("{name}/{path}"), barbless_yaml::decode_lossy(&input.files.0[path]).into_owned()))
+        .collect();
     let mut plan = Plan { templates: templates.collect(), crds, name };
     if let Value::Map(dot) = &dot {
         chart::add_package_subcharts(input, dot, &mut plan, warnings)?;

@@ -1,6 +1,8 @@
 //! Whole renders: the recorded answers of Helm 4.2.3, packages, limits.
 
 mod corpus;
+mod keys;
+mod loading;
 mod oracle;
 mod package;
 mod rows;

@@ -55,6 +55,8 @@ pub(crate) struct List {
 pub(crate) enum MapKind {
     Any,
     Values,
+    /// An ordinary map for the parent chart, and one with the methods of `.Values` for the subchart.
+    SubchartValues,
     Str,
 }
 
@@ -216,7 +218,7 @@ impl Value {
                 Elem::Lists => "[][]interface {}",
             },
             Self::Map(map) => match map.kind {
-                MapKind::Any => "map[string]interface {}",
+                MapKind::Any | MapKind::SubchartValues => "map[string]interface {}",
                 MapKind::Values => "common.Values",
                 MapKind::Str => "map[string]string",
             },

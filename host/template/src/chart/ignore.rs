@@ -7,11 +7,38 @@ use regex::Regex;
 pub struct IgnoreRules(Vec<Rule>);
 
 struct Rule {
-    pattern: Regex,
+    pattern: Pattern,
     negated: bool,
     folders_only: bool,
     /// Compared with the whole path and not with the last part only.
     whole_path: bool,
+}
+
+/// Nearly all patterns are a name or an extension, for which compiling a regular expression is the main cost.
+enum Pattern {
+    Exact(String),
+    Suffix(String),
+    Glob(Regex),
+}
+
+impl Pattern {
+    fn parse(text: &str) -> Option<Self> {
+        let is_literal = |text: &str| !text.contains(['*', '?', '[', '\\']);
+        match text.strip_prefix('*') {
+            Some(suffix) if is_literal(suffix) => Some(Self::Suffix(suffix.into())),
+            None if is_literal(text) => Some(Self::Exact(text.into())),
+            // Braces mean nothing here.
+            _ => crate::funcs::glob_regex(&text.replace('{', "\\{").replace('}', "\\}")).map(Self::Glob),
+        }
+    }
+
+    fn is_match(&self, path: &str) -> bool {
+        match self {
+            Self::Exact(name) => path == name,
+            Self::Suffix(suffix) => path.strip_suffix(suffix).is_some_and(|stem| !stem.contains('/')),
+            Self::Glob(regex) => regex.is_match(path),
+        }
+    }
 }
 
 impl IgnoreRules {
@@ -33,9 +60,7 @@ impl IgnoreRules {
             let (folders_only, rest) = rest.strip_suffix('/').map_or((false, rest), |rest| (true, rest));
             let whole_path = rest.contains('/');
             let rest = rest.strip_prefix('/').unwrap_or(rest);
-            // Braces mean nothing here.
-            let escaped = rest.replace('{', "\\{").replace('}', "\\}");
-            let pattern = crate::funcs::glob_regex(&escaped).ok_or_else(|| format!("line {}: bad pattern", i + 1))?;
+            let pattern = Pattern::parse(rest).ok_or_else(|| format!("line {}: bad pattern", i + 1))?;
             rules.push(Rule { pattern, negated, folders_only, whole_path });
         }
         Ok(Self(rules))

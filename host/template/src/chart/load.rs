@@ -1,7 +1,8 @@
 //! Files to charts.
 
-use std::{borrow::Cow, collections::BTreeMap, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc};
 
+use barbless_yaml::decode_lossy;
 use serde_json::{Map, Value as Json};
 
 use super::{Chart, Dependency, Metadata, archive, ignore::IgnoreRules};
@@ -51,7 +52,7 @@ pub(super) fn sanitized(value: &Json) -> String {
 
 pub(super) fn load(files: &BTreeMap<String, Vec<u8>>, limits: &Limits) -> Result<Chart, Error> {
     let rules = match files.get(".helmignore") {
-        Some(text) => IgnoreRules::parse(&decode(text)).map_err(|e| Error::chart(".helmignore", e))?,
+        Some(text) => IgnoreRules::parse(&decode_lossy(text)).map_err(|e| Error::chart(".helmignore", e))?,
         None => IgnoreRules::default(),
     };
     let mut kept = borrowed(files);
@@ -78,20 +79,10 @@ pub(crate) fn without_bom(content: &[u8]) -> &[u8] {
     content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content)
 }
 
-/// The text of a YAML or JSON file: UTF-8, or UTF-16 with a byte order mark.
-pub(crate) fn decode(content: &[u8]) -> Cow<'_, str> {
-    let (unit, rest): (fn([u8; 2]) -> u16, _) = match without_bom(content) {
-        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
-        utf8 => return bstr::ByteSlice::to_str_lossy(utf8),
-    };
-    String::from_utf16_lossy(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()).into()
-}
-
 /// `prefix` is where the chart lies in the whole, for messages.
 fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) -> Result<Chart, Error> {
     let at = |path: &str| format!("{prefix}{path}");
-    let text = |path: &str| files.get(path).map(|content| decode(content));
+    let text = |path: &str| files.get(path).map(|content| decode_lossy(content));
     if depth > NESTING_MAX {
         return Err(Error::chart(prefix, format!("charts are nested deeper than {NESTING_MAX}")));
     }
@@ -122,7 +113,7 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
             chart.templates.push((path.into(), content.into()));
         } else if !is_hidden {
             if is_crd(path) {
-                chart.crds.push((path.into(), decode(content).into()));
+                chart.crds.push((path.into(), decode_lossy(content).into()));
             }
             chart.files.insert(path.into(), Rc::from(content));
         }

@@ -81,6 +81,9 @@ impl<'t> State<'_, 't, '_> {
             Value::Nil if receiver.is_interface => self.error(format!("nil pointer evaluating interface {{}}.{name}")),
             Value::Nil => Ok(Operand::of(Value::Nil)),
             Value::Map(map) => {
+                if let Some((sig, method)) = funcs::values::method(map, name) {
+                    return self.invoke(dot, name, sig, &|call, args| method(call, map, args), at, args, last);
+                }
                 if has_args {
                     return self.error(format!("{name} is not a method but has arguments"));
                 }

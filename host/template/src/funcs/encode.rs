@@ -151,7 +151,7 @@ fn from_yaml(call: &mut Call<'_, '_>, text: &[u8]) -> Result<Result<serde_json::
     {
         return Ok(Err(format!("error converting YAML to JSON: yaml: {reason}")));
     }
-    match yaml::read(&crate::chart::decode(text), call.run.limits.document_nodes) {
+    match yaml::read(&barbless_yaml::decode_lossy(text), call.run.limits.document_nodes) {
         Ok(value) => Ok(Ok(value)),
         Err(error) if error.too_large => Err(Limit::Document.into()),
         Err(error) => Ok(Err(format!("error converting YAML to JSON: {}", error.message))),

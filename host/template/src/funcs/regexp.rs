@@ -212,15 +212,27 @@ fn translate(pattern: &str) -> String {
                     'S' => out.push_str(r"[^\t\n\x0c\r ]"),
                     'b' => out.push_str(r"(?-u:\b)"),
                     'B' if !class => out.push_str(r"(?-u:\B)"),
+                    // Word boundaries in the crate, literals in Go.
+                    '<' | '>' => out.push(next),
+                    '0'..='7' if next == '0' || chars.get(i).is_some_and(|c| c.is_digit(8)) => {
+                        let digits = chars[i - 1..].iter().take(3).map_while(|c| c.to_digit(8));
+                        i += digits.clone().count() - 1;
+                        out.push_str(&format!("\\x{{{:x}}}", digits.fold(0, |code, digit| code * 8 + digit)));
+                    }
                     c => {
                         out.push('\\');
                         out.push(c);
                     }
                 }
+                // A Perl class does not start a range, as in `[\w-.]`.
+                if class && "dDwWsS".contains(next) && chars.get(i) == Some(&'-') {
+                    out.push_str("\\-");
+                    i += 1;
+                }
             }
             '[' if class => {
                 // `[:alpha:]` stays; any other bracket inside a class is itself.
-                if chars.get(i) == Some(&':') {
+                if chars.get(i) == Some(&':') && chars[i + 1..].windows(2).take(8).any(|end| end == [':', ']']) {
                     out.push('[');
                     while let Some(c) = chars.get(i).copied() {
                         out.push(c);

@@ -72,3 +72,26 @@ fn what_generated_charts_found_stays_found() {
     }
     assert!(problems.is_empty() && rows.len() > 50, "{} rows:\n{}", problems.len(), problems.join("\n"));
 }
+
+/// Recorded from Helm 4.2.0: an expression and its output quoted with `%+q`, or null for an error.
+const BYTES: &str = include_str!("../../tests/data/bytes_oracle.json");
+
+#[test]
+fn byte_strings_number_literals_and_methods_match_helm() {
+    let rows: Vec<(String, Option<String>)> = serde_json::from_str(BYTES).unwrap();
+    let mut problems = Vec::new();
+    for (expression, expected) in &rows {
+        let mut case = package(&[
+            ("Chart.yaml", "apiVersion: v2\nname: p\nversion: 0.1.0\n"),
+            ("values.yaml", "m: {a: 1}\n"),
+            ("templates/_e", &format!("{{{{ {expression} }}}}")),
+            ("templates/a.yaml", r#"{{ include "p/templates/_e" . | printf "%+q" }}"#),
+        ]);
+        case.files.0.insert("bin".into(), b"\xef\xbb\xbf\xfe\xff\0\n\x83".into());
+        let got = case.text();
+        if got.as_ref().ok() != expected.as_ref() {
+            problems.push(format!("{expression}\n  helm: {expected:?}\n  ours: {got:?}"));
+        }
+    }
+    assert!(problems.is_empty() && rows.len() > 150, "{}", problems.join("\n"));
+}

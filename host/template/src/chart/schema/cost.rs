@@ -22,6 +22,7 @@ pub(super) enum Problem {
 
 /// Makes references to the schema's own address references inside the file, and forgets the address.
 pub(super) fn localize(schema: &mut Json) {
+    drop_unused_ids(schema);
     let Some(root) = schema.as_object_mut() else { return };
     let id = ["$id", "id"].into_iter().filter_map(|key| match root.get(key) {
         Some(Json::String(_)) => root.remove(key),
@@ -31,6 +32,26 @@ pub(super) fn localize(schema: &mut Json) {
     if !ids.is_empty() {
         rewrite(schema, &ids);
     }
+}
+
+/// Schema generators give every property an `$id`, which matters only as the base of references below it. Returns
+/// whether there is such a reference.
+fn drop_unused_ids(value: &mut Json) -> bool {
+    let mut has_reference = false;
+    match value {
+        Json::Object(map) => {
+            for (key, inner) in map.iter_mut().filter(|(key, _)| !matches!(key.as_str(), "const" | "enum")) {
+                has_reference |=
+                    drop_unused_ids(inner) || matches!(key.as_str(), "$ref" | "$dynamicRef" | "$recursiveRef");
+            }
+            if !has_reference && map.get("$id").and_then(Json::as_str).is_some_and(|id| !id.starts_with('#')) {
+                map.remove("$id");
+            }
+        }
+        Json::Array(items) => items.iter_mut().for_each(|item| has_reference |= drop_unused_ids(item)),
+        _ => {}
+    }
+    has_reference
 }
 
 fn rewrite(value: &mut Json, ids: &[String]) {

@@ -4,6 +4,7 @@
 //! (docs/decisions/0006).
 
 mod der;
+mod fermat;
 mod generate;
 mod key;
 mod prime;

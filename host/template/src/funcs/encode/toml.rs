@@ -1,20 +1,23 @@
 //! TOML: written in the layout of the BurntSushi encoder, read with the `toml` crate.
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, io::Write as _};
+
+use bstr::ByteVec as _;
 
 use super::{Answer, Call, error_map};
 use crate::{
     limits::Limit,
+    string::map_utf8,
     value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
 };
 
 pub(super) fn to_toml(call: &mut Call<'_, '_>, value: &Value) -> Answer {
-    let mut out = String::new();
-    match value {
-        Value::Map(_) => {}
-        _ => return call.text("toml: cannot encode a value that is not a table"),
+    let mut out = Vec::new();
+    if is_table_list(value) {
+        return call.text("toml: top-level values must be Go maps or structs");
     }
-    match table(&mut out, &[], value, 0) {
+    let written = if is_table(value) { table(&mut out, &[], value, 0) } else { inline(&mut out, value, 0) };
+    match written {
         Ok(()) => call.text(out),
         Err(Problem::TooLarge) => Err(Limit::StringSize.into()),
         // Helm's `toToml` answers with the text of the error.
@@ -37,11 +40,11 @@ fn is_table_list(value: &Value) -> bool {
 
 fn key(text: &str) -> String {
     let bare = !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_');
-    if bare { text.to_string() } else { string(text) }
+    if bare { text.to_string() } else { format!("\"{}\"", escape(text)) }
 }
 
-fn string(text: &str) -> String {
-    let mut out = String::from("\"");
+fn escape(text: &str) -> String {
+    let mut out = String::new();
     for c in text.chars() {
         match c {
             '"' => out.push_str("\\\""),
@@ -57,12 +60,11 @@ fn string(text: &str) -> String {
             c => out.push(c),
         }
     }
-    out.push('"');
     out
 }
 
 /// Entries first, then sub-tables, each under its dotted header and indented by its depth.
-fn table(out: &mut String, path: &[String], value: &Value, depth: usize) -> Result<(), Problem> {
+fn table(out: &mut Vec<u8>, path: &[String], value: &Value, depth: usize) -> Result<(), Problem> {
     if depth > VALUE_DEPTH_MAX || out.len() > VALUE_TEXT_MAX {
         return Err(Problem::TooLarge);
     }
@@ -72,7 +74,7 @@ fn table(out: &mut String, path: &[String], value: &Value, depth: usize) -> Resu
     for (name, item) in pairs.iter().filter(|(_, item)| !is_table(item) && !is_table_list(item) && !item.is_nil()) {
         let _ = write!(out, "{indent}{} = ", key(name));
         inline(out, item, depth + 1)?;
-        out.push('\n');
+        out.push(b'\n');
     }
     for (name, item) in &pairs {
         let mut inner = path.to_vec();
@@ -92,14 +94,14 @@ fn table(out: &mut String, path: &[String], value: &Value, depth: usize) -> Resu
     Ok(())
 }
 
-fn header(out: &mut String, path: &[String], open: &str, close: &str) {
-    if !out.is_empty() && path.len() == 1 {
-        out.push('\n');
+fn header(out: &mut Vec<u8>, path: &[String], open: &str, close: &str) {
+    if !out.is_empty() && (path.len() == 1 || open == "[[") {
+        out.push(b'\n');
     }
     let _ = writeln!(out, "{}{open}{}{close}", "  ".repeat(path.len() - 1), path.join("."));
 }
 
-fn inline(out: &mut String, value: &Value, depth: usize) -> Result<(), Problem> {
+fn inline(out: &mut Vec<u8>, value: &Value, depth: usize) -> Result<(), Problem> {
     if depth > VALUE_DEPTH_MAX || out.len() > VALUE_TEXT_MAX {
         return Err(Problem::TooLarge);
     }
@@ -115,19 +117,19 @@ fn inline(out: &mut String, value: &Value, depth: usize) -> Result<(), Problem> 
             let is_plain = !text.contains(['.', 'e', 'n']);
             let _ = write!(out, "{text}{}", if is_plain { ".0" } else { "" });
         }
-        Value::Str(text) => out.push_str(&string(text)),
+        Value::Str(text) => out.push_str([b"\"", &map_utf8(text.as_bytes(), escape)[..], b"\""].concat()),
         Value::List(list) => {
-            out.push('[');
+            out.push(b'[');
             for (i, item) in list.items.iter().enumerate() {
                 if i > 0 {
                     out.push_str(", ");
                 }
                 inline(out, item, depth + 1)?;
             }
-            out.push(']');
+            out.push(b']');
         }
         Value::Map(map) => {
-            out.push('{');
+            out.push(b'{');
             for (i, (name, item)) in map.pairs().iter().enumerate() {
                 if i > 0 {
                     out.push_str(", ");
@@ -135,7 +137,7 @@ fn inline(out: &mut String, value: &Value, depth: usize) -> Result<(), Problem> 
                 let _ = write!(out, "{} = ", key(name));
                 inline(out, item, depth + 1)?;
             }
-            out.push('}');
+            out.push(b'}');
         }
         Value::Bytes(_) | Value::Object(_) => {
             inline(out, &Value::str(crate::gofmt::display(value).unwrap_or_default()), depth + 1)?
