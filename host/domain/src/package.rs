@@ -4,11 +4,13 @@
 //! [`Package::load`] decides everything about a package apart from the contents of its components and templates, and
 //! reports all problems of all files at once.
 
+pub mod chart;
 pub mod conversion;
 pub mod document;
 mod manifest;
 pub mod reader;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -23,6 +25,7 @@ pub use self::manifest::{Disable, Edition, Manifest, PackageType};
 pub use self::reader::{kind, nearest};
 use crate::declaration::v1;
 use crate::event::Failure;
+use crate::grant::Permission;
 use crate::schema::{Schema, SchemaDocument};
 
 /// Manifest of a package.
@@ -177,6 +180,9 @@ impl PackageSource {
     /// The file that is its manifest, if it has one.
     #[must_use]
     pub fn manifest_file(&self) -> Option<&'static str> {
+        if self.module_supplement().is_some() {
+            return Some(MODULE_MANIFEST);
+        }
         [MANIFEST, MODULE_MANIFEST].into_iter().find(|file| self.get(file).is_some())
     }
 
@@ -193,12 +199,11 @@ impl PackageSource {
         })
     }
 
-    pub(crate) fn text(&self, path: &str) -> Option<Result<&str, Problem>> {
-        let bytes = self.get(path)?;
-        Some(std::str::from_utf8(bytes).map_err(|error| {
-            let message = format!("is not UTF-8 text: the first bad byte is at {}", error.valid_up_to());
-            Problem::new("NotUtf8", path, "", message)
-        }))
+    pub(crate) fn text(&self, path: &str) -> Option<Result<Cow<'_, str>, Problem>> {
+        Some(
+            barbless_yaml::decode(self.get(path)?)
+                .map_err(|error| Problem::new("NotUtf8", path, "", error.to_string())),
+        )
     }
 
     /// `sha256:…` over all paths and contents.
@@ -263,14 +268,7 @@ impl Package {
     pub fn load(source: PackageSource) -> Result<Self, Vec<Problem>> {
         let mut problems = Vec::new();
         let file = source.manifest_file().unwrap_or(MANIFEST);
-        let manifest = match source.text(file) {
-            Some(text) => text.map_err(|problem| vec![problem]).and_then(|text| Manifest::parse(file, text)),
-            None => Err(vec![
-                Problem::new("ManifestMissing", MANIFEST, "", "is missing")
-                    .hint("a package begins with a package.yaml that has type, name, version, stage and descriptions"),
-            ]),
-        };
-        let manifest = keep(manifest, &mut problems);
+        let manifest = keep(source.manifest().and_then(|it| it.supplemented(&source)), &mut problems);
         let settings_file =
             if source.get(SETTINGS_SCHEMA).is_some() { SETTINGS_SCHEMA } else { SETTINGS_SCHEMA_LEGACY };
         let settings_document = schema_document(&source, settings_file, &mut problems);
@@ -302,10 +300,11 @@ impl Package {
         problems.extend(more);
         if let Some(manifest) = manifest.as_ref().filter(|_| !is_module) {
             problems.extend(bindings.values().flat_map(v1::Configuration::across_namespaces));
-            if let Some(index) = manifest.permissions.iter().position(|line| line.namespaces.is_some()) {
+            let has_wildcard = |line: &Permission| line.namespaces.iter().flatten().any(|it| it.contains('*'));
+            if let Some(index) = manifest.permissions.iter().position(has_wildcard) {
                 let pointer = format!("/permissions/{index}/namespaces");
-                let problem = Problem::new("ForeignNamespace", file, &pointer, "only modules reach other namespaces");
-                problems.push(problem.hint("remove the key: an application has its own namespace"));
+                let problem = Problem::new("ForeignNamespace", file, &pointer, "only modules can use '*' here");
+                problems.push(problem.hint("name each namespace"));
             }
         }
         let has_chart = source.get("Chart.yaml").is_some() || source.below("templates/").next().is_some();
@@ -366,13 +365,13 @@ fn keep<T>(result: Result<T, Vec<Problem>>, problems: &mut Vec<Problem>) -> Opti
 
 fn schema_document(source: &PackageSource, path: &str, problems: &mut Vec<Problem>) -> Option<SchemaDocument> {
     let text = source.text(path)?.map_err(|problem| vec![problem]);
-    keep(text.and_then(|text| SchemaDocument::parse(path, text)), problems)
+    // Deckhouse ignores unknown keywords, and schemas written for it have some.
+    let lenient = source.get(SETTINGS_SCHEMA_LEGACY).is_some() && source.get(SETTINGS_SCHEMA).is_none();
+    keep(text.and_then(|text| SchemaDocument::parse_with(path, &text, lenient)), problems)
 }
 
 fn static_values(source: &PackageSource, problems: &mut Vec<Problem>) -> Map<String, Value> {
-    let Some(text) = source.text(STATIC_VALUES) else { return Map::new() };
-    let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(STATIC_VALUES, text));
-    match keep(document, problems) {
+    match keep(chart::document(source, STATIC_VALUES), problems) {
         Some(Document { value: Value::Object(values), .. }) => values,
         Some(Document { value: Value::Null, .. }) | None => Map::new(),
         Some(_) => {
@@ -385,7 +384,7 @@ fn static_values(source: &PackageSource, problems: &mut Vec<Problem>) -> Map<Str
 fn images(source: &PackageSource, problems: &mut Vec<Problem>) -> BTreeMap<String, String> {
     let Some(text) = source.text(IMAGES_DIGESTS) else { return BTreeMap::new() };
     // JSON is YAML, and so duplicate keys and places come for free.
-    let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(IMAGES_DIGESTS, text));
+    let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(IMAGES_DIGESTS, &text));
     let Some(document) = keep(document, problems) else { return BTreeMap::new() };
     let Some(entries) = document.value.as_object() else {
         problems.push(document.problem("BadType", "", "must be an object from image name to digest"));

@@ -40,6 +40,7 @@ const IMMUTABLE: &str = "x-deckhouse-immutable";
 pub struct SchemaDocument {
     document: Document,
     root: Map<String, Value>,
+    unknown_keywords: BTreeSet<String>,
 }
 
 impl SchemaDocument {
@@ -49,9 +50,15 @@ impl SchemaDocument {
     /// Malformed YAML, duplicate or unknown keys, references that lead out of the file, nowhere or in a circle, and
     /// schemas that grow too large: all of them, as far as they can be told.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
+        Self::parse_with(file, text, false)
+    }
+
+    /// As [`Self::parse`]. If `lenient`, unknown keywords are dropped and noted.
+    pub(crate) fn parse_with(file: &str, text: &str, lenient: bool) -> Result<Self, Vec<Problem>> {
         let document = Document::parse(file, text)?;
-        let root = expand::expand(&document)?;
-        Ok(Self { document, root })
+        let mut unknown_keywords = BTreeSet::new();
+        let root = expand::expand(&document, lenient.then_some(&mut unknown_keywords))?;
+        Ok(Self { document, root, unknown_keywords })
     }
 
     /// The file as it is written.
@@ -123,6 +130,7 @@ struct Compiled {
     properties: BTreeSet<String>,
     validator: jsonschema::Validator,
     rules: RuleTree,
+    unknown_keywords: BTreeSet<String>,
     key_patterns: defaults::KeyPatterns,
 }
 
@@ -167,6 +175,7 @@ impl Schema {
                 file: schema.document.file.clone(),
                 properties: schema.properties(),
                 key_patterns: defaults::KeyPatterns::compile(&closed, |pattern| options.build(pattern).ok()),
+                unknown_keywords: schema.unknown_keywords.clone(),
                 document: closed,
                 validator,
                 rules,
@@ -179,6 +188,11 @@ impl Schema {
                 Err(problems)
             }
         }
+    }
+
+    /// The file and path of each keyword that was dropped.
+    pub(crate) fn unknown_keywords(&self) -> impl Iterator<Item = String> {
+        self.0.unknown_keywords.iter().map(|path| format!("{}: {path}", self.0.file))
     }
 
     /// Names of the top-level properties.

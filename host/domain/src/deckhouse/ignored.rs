@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::identity::ApplicationId;
 use crate::package::document::Document;
-use crate::package::{Package, PackageSource, PackageType};
+use crate::package::{Package, PackageSource, PackageType, dotted};
+use crate::schema::Schema;
 use crate::status::StatusCondition;
 
 /// Lists the hooks left out of a bundle, one per line, so that their names survive `package build` and `package pull`.
@@ -13,8 +14,10 @@ pub const IGNORED_HOOKS: &str = "hooks/IGNORED";
 pub const MAGIC_BYTES: u64 = 4;
 /// The script with which addon-operator decides whether a module runs.
 pub(crate) const ENABLED_SCRIPT: &str = "enabled";
-/// Names in one message, and characters of each.
-const SHOWN: (usize, usize) = (30, 120);
+/// Names in one message.
+const NAMES_MAX: usize = 30;
+/// Characters of one name.
+const NAME_CHARACTERS: usize = 160;
 
 /// Finds hooks among the files that are left out of a bundle.
 #[derive(Debug, Default)]
@@ -92,28 +95,40 @@ pub fn conditions(package: &Package) -> Vec<StatusCondition> {
         message,
     };
     let mut conditions = Vec::new();
-    let mut hooks = hooks(package);
-    let names: Vec<String> = hooks.by_ref().take(SHOWN.0).map(|it| it.chars().take(SHOWN.1).collect()).collect();
-    if !names.is_empty() {
-        let more = if hooks.next().is_some() { " and others" } else { "" };
+    if let Some(names) = listed(hooks(package)) {
         let message = format!(
-            "these hooks do not run because they are not WebAssembly components: {}{more} (see docs/deckhouse.md)",
-            names.join(", ")
+            "these hooks do not run because they are not WebAssembly components: {names} (see docs/deckhouse.md)"
         );
         conditions.push(condition("HooksIgnored", "NotWebAssembly", message));
     }
-    if let Some(manifest) = manifest_document(&package.source) {
-        let fields = [
-            ("requirements.bootstrapped", &manifest.value["requirements"]["bootstrapped"]),
-            ("update", &manifest.value["update"]),
-        ];
-        let set: Vec<&str> = fields.iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| *name).collect();
-        if !set.is_empty() {
-            let message = format!("these fields of {} have no effect: {}", manifest.file, set.join(", "));
-            conditions.push(condition("FieldsIgnored", "FieldHasNoEffect", message));
-        }
+    if let Some(names) = listed(fields(package).iter().map(String::as_str)) {
+        conditions.push(condition(
+            "FieldsIgnored",
+            "FieldHasNoEffect",
+            format!("these fields have no effect: {names}"),
+        ));
     }
     conditions
+}
+
+/// Manifest fields and schema keywords without effect, each with its file.
+fn fields(package: &Package) -> Vec<String> {
+    let mut fields = Vec::new();
+    for document in manifest_document(&package.source).into_iter().chain(package.source.module_supplement()) {
+        let set = ["/requirements/bootstrapped", "/update", "/subscribe"]
+            .into_iter()
+            .filter(|it| document.value.pointer(it).is_some());
+        fields.extend(set.map(|pointer| format!("{}: {}", document.file, dotted(pointer))));
+    }
+    fields.extend(package.settings_schema.iter().chain(&package.values_schema).flat_map(Schema::unknown_keywords));
+    fields
+}
+
+/// A list of bounded length, or `None` if it is empty.
+fn listed<'a>(mut names: impl Iterator<Item = &'a str>) -> Option<String> {
+    let shown: Vec<String> =
+        names.by_ref().take(NAMES_MAX).map(|it| it.chars().take(NAME_CHARACTERS).collect()).collect();
+    (!shown.is_empty()).then(|| shown.join(", ") + if names.next().is_some() { " and others" } else { "" })
 }
 
 /// The manifest as written, for the fields that [`crate::package::Manifest`] does not keep.

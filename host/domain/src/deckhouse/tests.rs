@@ -44,10 +44,25 @@ fn hooks_are_listed_but_not_libraries_or_component_sources() {
 }
 
 #[test]
-fn manifest_fields_without_effect_are_named() {
-    let package = load(&[("module.yaml", "name: a\nrequirements: {bootstrapped: 'true'}\nupdate: {versions: []}")]);
-    let expected = "these fields of module.yaml have no effect: requirements.bootstrapped, update";
+fn fields_without_effect_are_named() {
+    let package = load(&[
+        ("module.yaml", "name: a\nrequirements: {bootstrapped: 'true'}\nupdate: {versions: []}"),
+        ("openapi/config-values.yaml", "properties: {size: {tpye: string}}"),
+    ]);
+    let expected = "these fields have no effect: module.yaml: requirements.bootstrapped, module.yaml: update, \
+                    openapi/config-values.yaml: properties.size.tpye";
     assert_eq!(ignored::conditions(&package)[0].message, expected);
+}
+
+#[test]
+fn a_package_yaml_without_a_type_adds_requirements_to_a_module() {
+    let package = load(&[
+        ("module.yaml", "name: a\nrequirements: {deckhouse: '>= 1'}"),
+        ("package.yaml", "apiVersion: v2\nsubscribe: {}\nrequirements: {modules: {anyOf: [{modules: [{name: b}]}]}}"),
+    ]);
+    let unmet = package.manifest.requirements.unmet(&Platform::default());
+    assert_eq!(Vec::from_iter(unmet.iter().map(|it| it.required.as_str())), [">= 1", "one of b"]);
+    assert_eq!(ignored::conditions(&package)[0].message, "these fields have no effect: package.yaml: subscribe");
 }
 
 #[test]

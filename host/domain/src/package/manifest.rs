@@ -4,6 +4,7 @@
 //! with the known one that it resembles.
 
 mod module;
+mod supplement;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -122,7 +122,6 @@ fn hints_say_what_to_do() {
         (MINIMAL.replace("1.2.3", "latest"), "for example 1.2.3"),
         (MINIMAL.replace("1.2.3", "1.2"), "put it in quotes"),
         (MINIMAL.replace("shop\n", "Shop_1\n"), "for example 'web-shop'"),
-        (MINIMAL.replace("{en: A shop}", "{}"), "give a text in at least one language: en, ru"),
         (MINIMAL.to_owned() + "weight: 5\n", "remove it: applications are not ordered"),
         (
             MINIMAL.to_owned() + "requirements: {kubernetes: {constraint: '>> 1'}}\n",

@@ -1,5 +1,7 @@
 //! From a schema file to a schema: references, closure, and the dialect of JSON Schema.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
 use crate::package::document::{Document, push, segments};
@@ -59,10 +61,13 @@ const METADATA: [&str; 4] = ["$schema", "$id", "id", "$comment"];
 /// Places for definitions, dropped after expansion.
 const DEFINITIONS: [&str; 3] = ["definitions", "$defs", "components"];
 
-/// Replaces local references and checks that all keywords are known.
-pub(super) fn expand(document: &Document) -> Result<Map<String, Value>, Vec<Problem>> {
+/// Replaces local references. Unknown keywords are errors, unless `unknown` collects their paths.
+pub(super) fn expand(
+    document: &Document,
+    unknown: Option<&mut BTreeSet<String>>,
+) -> Result<Map<String, Value>, Vec<Problem>> {
     let mut expander =
-        Expander { document, problems: Vec::new(), nodes: 0, bytes: 0, patterns: 0, references: Vec::new() };
+        Expander { document, unknown, problems: Vec::new(), nodes: 0, bytes: 0, patterns: 0, references: Vec::new() };
     let root = match &document.value {
         Value::Null => json!({"type": "object"}),
         value => expander.schema(value, &mut String::new(), 0),
@@ -96,6 +101,7 @@ fn own_bytes(schema: &Value) -> usize {
 
 struct Expander<'a> {
     document: &'a Document,
+    unknown: Option<&'a mut BTreeSet<String>>,
     problems: Vec<Problem>,
     nodes: usize,
     bytes: usize,
@@ -161,6 +167,10 @@ impl Expander<'_> {
             } else if name.starts_with("x-") || PLAIN.contains(&name) {
                 self.patterns += usize::from(name == "pattern");
                 expanded.insert(key.clone(), value.clone());
+            } else if let Some(unknown) = &mut self.unknown {
+                if unknown.len() < super::PROBLEMS_MAX {
+                    unknown.insert(crate::package::dotted(pointer));
+                }
             } else {
                 let known: Vec<&str> = PLAIN.into_iter().chain(ONE).chain(NAMED).chain(MANY).collect();
                 let hint = nearest(key, &known).map(|nearest| format!("did you mean '{nearest}'?"));

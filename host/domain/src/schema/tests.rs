@@ -146,8 +146,8 @@ fn bad_schemas_are_refused_with_their_places() {
             "properties: {a: {items: [{}, {}]}}",
             "BadSchema: openapi/values.yaml:1:18: properties.a.items: must be a schema, not a list",
         ),
-        ("$schema: http://json-schema.org/draft-07/schema#", "UnknownKey"),
-        ("$id: http://x/y", "UnknownKey"),
+        ("$schema: {}", "UnknownKey"),
+        ("$dynamicRef: http://x/y", "UnknownKey"),
         ("properties: {a: {type: string}, a: {}}", "DuplicateKey"),
     ];
     for (text, expected) in table {
