@@ -1,4 +1,6 @@
 //! kubectl against a served cluster.
+//!
+//! The wording of kubectl's confirmations differs between versions. Check a write by its exit code and the resulting state.
 
 use std::{io::Write, process::Stdio};
 
@@ -63,6 +65,11 @@ impl Kubectl {
         out
     }
 
+    /// A field of an object by JSONPath. Empty if the field or the object does not exist.
+    async fn field(&self, object: &str, path: &str) -> String {
+        self.ok(&["get", object, "--ignore-not-found", "-o", &format!("jsonpath={{{path}}}")], "").await
+    }
+
     /// What it says when it fails.
     async fn refused(&self, args: &[&str], input: &str) -> String {
         let (success, out, err) = self.run(args, input).await;
@@ -100,13 +107,12 @@ spec:
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_applies_gets_describes_and_deletes() {
     let Some(kubectl) = Kubectl::start("apply").await else { return };
-    let out = kubectl.ok(&["apply", "-f", "-"], MANIFEST).await;
-    assert!(out.contains("configmap/settings created") && out.contains("deployment.apps/web created"), "{out}");
-    let out = kubectl.ok(&["rollout", "status", "deployment/web", "--timeout=20s"], "").await;
-    assert!(out.contains("successfully rolled out"), "{out}");
-    let out =
-        kubectl.ok(&["apply", "-f", "-"], &MANIFEST.replace("a: \"1\", ", "").replace("nginx:1", "nginx:2")).await;
-    assert!(out.contains("configmap/settings configured") && out.contains("deployment.apps/web configured"), "{out}");
+    kubectl.ok(&["apply", "-f", "-"], MANIFEST).await;
+    assert_eq!(kubectl.field("cm/settings", ".data.a").await, "1");
+    kubectl.ok(&["rollout", "status", "deployment/web", "--timeout=20s"], "").await;
+    assert_eq!(kubectl.field("deployment/web", ".status.availableReplicas").await, "2");
+
+    kubectl.ok(&["apply", "-f", "-"], &MANIFEST.replace("a: \"1\", ", "").replace("nginx:1", "nginx:2")).await;
     let out = kubectl.ok(&["get", "configmap", "settings", "-o", "jsonpath={.data}"], "").await;
     assert_eq!(out, "{\"b\":\"2\"}");
     kubectl.ok(&["rollout", "status", "deployment/web", "--timeout=20s"], "").await;
@@ -117,14 +123,16 @@ async fn kubectl_applies_gets_describes_and_deletes() {
     );
     let out = kubectl.ok(&["describe", "deployment", "web"], "").await;
     assert!(out.contains("2 desired | 2 updated | 2 total | 2 available") && out.contains("nginx:2"), "{out}");
-    let out =
-        kubectl.ok(&["apply", "-f", "-"], &MANIFEST.replace("a: \"1\", ", "").replace("nginx:1", "nginx:2")).await;
-    assert!(out.contains("configmap/settings unchanged") && out.contains("deployment.apps/web unchanged"), "{out}");
+    let version = kubectl.field("cm/settings", ".metadata.resourceVersion").await;
+
+    kubectl.ok(&["apply", "-f", "-"], &MANIFEST.replace("a: \"1\", ", "").replace("nginx:1", "nginx:2")).await;
+    assert_eq!(kubectl.field("deployment/web", ".metadata.generation").await, "2");
+    assert_eq!(kubectl.field("cm/settings", ".metadata.resourceVersion").await, version);
     kubectl.ok(&["scale", "deployment/web", "--replicas=1"], "").await;
-    let out = kubectl.ok(&["label", "configmap", "settings", "x=y"], "").await;
-    assert!(out.contains("labeled"), "{out}");
-    let out = kubectl.ok(&["delete", "-f", "-", "--timeout=20s"], MANIFEST).await;
-    assert!(out.contains("deployment.apps \"web\" deleted"), "{out}");
+    kubectl.ok(&["label", "configmap", "settings", "x=y"], "").await;
+    assert_eq!(kubectl.field("cm/settings", ".metadata.labels.x").await, "y");
+    kubectl.ok(&["delete", "-f", "-", "--timeout=20s"], MANIFEST).await;
+    assert_eq!(kubectl.field("deployment/web", ".metadata.name").await, "");
     kubectl.ok(&["wait", "--for=delete", "pods", "-l", "app=web", "--timeout=20s"], "").await;
     kubectl.stop().await;
 }
@@ -160,15 +168,14 @@ async fn kubectl_reports_unknown_fields_and_conflicts() {
         .run(&["apply", "--server-side", "--field-manager=two", "-f", "-"], &one.replace("\"1\"", "\"2\""))
         .await;
     assert!(!success && err.contains("conflict with \"one\": .data.k"), "{err}");
-    let out = kubectl
+    kubectl
         .ok(
             &["apply", "--server-side", "--field-manager=two", "--force-conflicts", "-f", "-"],
             &one.replace("\"1\"", "\"2\""),
         )
         .await;
-    assert!(out.contains("serverside-applied"), "{out}");
-    let out = kubectl.ok(&["apply", "--dry-run=server", "-f", "-"], MANIFEST).await;
-    assert!(out.contains("created (server dry run)"), "{out}");
+    assert_eq!(kubectl.field("cm/c", ".data.k").await, "2");
+    kubectl.ok(&["apply", "--dry-run=server", "-f", "-"], MANIFEST).await;
     let out = kubectl.ok(&["get", "deployments"], "").await;
     assert!(out.is_empty(), "{out}");
     let out = kubectl.ok(&["version"], "").await;
@@ -228,15 +235,14 @@ async fn kubectl_works_with_custom_kinds() {
     assert!(!success && err.contains("should be less than or equal to 10"), "{err}");
     let (success, _, err) = kubectl.run(&["apply", "-f", "-"], &widget.replace("size: 3", "size: 3, extra: 1")).await;
     assert!(!success && err.contains("unknown field \"spec.extra\""), "{err}");
-    let out = kubectl.ok(&["apply", "-f", "-"], &widget.replace("size: 3", "size: 4")).await;
-    assert!(out.contains("configured"), "{out}");
-    assert_eq!(kubectl.ok(&["scale", "wd/w", "--replicas=5"], "").await, "widget.example.com/w scaled\n");
+    kubectl.ok(&["apply", "-f", "-"], &widget.replace("size: 3", "size: 4")).await;
+    assert_eq!(kubectl.field("wd/w", ".spec.size").await, "4");
+    kubectl.ok(&["scale", "wd/w", "--replicas=5"], "").await;
     let err = kubectl.refused(&["scale", "wd/w", "--replicas=50"], "").await;
     assert!(err.contains("should be less than or equal to 10"), "{err}");
     let ready = r#"{"status":{"conditions":[{"type":"Ready","status":"True"}]}}"#;
     kubectl.ok(&["patch", "wd", "w", "--subresource=status", "--type=merge", "-p", ready], "").await;
-    let out = kubectl.ok(&["wait", "--for=condition=Ready", "wd/w", "--timeout=10s"], "").await;
-    assert_eq!(out, "widget.example.com/w condition met\n");
+    kubectl.ok(&["wait", "--for=condition=Ready", "wd/w", "--timeout=10s"], "").await;
     let out = kubectl.ok(&["get", "wd", "-o", "wide", "--no-headers"], "").await;
     assert_eq!(out.split_whitespace().take(4).collect::<Vec<_>>(), ["w", "5", "red", "True"]);
     let err = kubectl.refused(&["patch", "wd", "w", "-p", "{}"], "").await;

@@ -39,9 +39,9 @@ async fn objects_are_shown_in_every_form() {
     assert_eq!((nodes[0], nodes[1], nodes[2], nodes[5]), ("dev-node-0", "Ready", "<none>", "10.0.0.1"));
     assert!(kubectl.ok(&["get", "all,cm,secrets,sa", "-A"], "").await.contains("service/kubernetes"));
     let err = kubectl.refused(&["get", "pods", "nothing"], "").await;
-    assert_eq!(err, "Error from server (NotFound): pods \"nothing\" not found\n");
+    assert!(err.contains("pods \"nothing\" not found"), "{err}");
     let err = kubectl.refused(&["get", "nothings"], "").await;
-    assert_eq!(err, "error: the server doesn't have a resource type \"nothings\"\n");
+    assert!(err.contains("nothings"), "{err}");
     let err = kubectl.refused(&["get", "cm", "--field-selector=data.a=1"], "").await;
     assert!(err.contains("field label not supported: data.a") || err.contains("not a known field selector"), "{err}");
     kubectl.stop().await;
@@ -50,36 +50,34 @@ async fn objects_are_shown_in_every_form() {
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_are_changed_in_every_way() {
     let Some(kubectl) = Kubectl::start("changes").await else { return };
-    assert_eq!(kubectl.ok(&["create", "-f", "-"], SETTINGS).await, "configmap/settings created\n");
+    kubectl.ok(&["create", "-f", "-"], SETTINGS).await;
     let err = kubectl.refused(&["create", "-f", "-"], SETTINGS).await;
-    assert_eq!(
-        err,
-        "Error from server (AlreadyExists): error when creating \"STDIN\": configmaps \"settings\" already exists\n"
-    );
+    assert!(err.contains("configmaps \"settings\" already exists"), "{err}");
     let cm = ["cm", "settings"];
-    let change = async |verb: &[&str], expected: &str| {
-        let out = kubectl.ok(&[&verb[..1], &cm[..], &verb[1..]].concat(), "").await;
-        assert_eq!(out, format!("configmap/settings {expected}\n"), "{verb:?}");
+    let change = async |verb: &[&str], path: &str, expected: &str| {
+        kubectl.ok(&[&verb[..1], &cm[..], &verb[1..]].concat(), "").await;
+        assert_eq!(kubectl.field("cm/settings", path).await, expected, "{verb:?}");
     };
-    change(&["label", "tier=front"], "labeled").await;
-    change(&["label", "tier=front"], "not labeled").await;
-    change(&["label", "tier=back", "--overwrite"], "labeled").await;
-    change(&["label", "tier-"], "unlabeled").await;
-    change(&["annotate", "note=1"], "annotated").await;
-    change(&["patch", "-p", r#"{"data":{"c":"3"}}"#], "patched").await;
-    change(&["patch", "--type=merge", "-p", r#"{"data":{"b":null}}"#], "patched").await;
-    change(&["patch", "--type=json", "-p", r#"[{"op":"replace","path":"/data/a","value":"7"}]"#], "patched").await;
-    change(&["patch", "--type=merge", "-p", r#"{"data":{"a":"7"}}"#], "patched (no change)").await;
+    change(&["label", "tier=front"], ".metadata.labels.tier", "front").await;
+    change(&["label", "tier=back", "--overwrite"], ".metadata.labels.tier", "back").await;
+    change(&["label", "tier-"], ".metadata.labels.tier", "").await;
+    change(&["annotate", "note=1"], ".metadata.annotations.note", "1").await;
+    change(&["patch", "-p", r#"{"data":{"c":"3"}}"#], ".data.c", "3").await;
+    change(&["patch", "--type=merge", "-p", r#"{"data":{"b":null}}"#], ".data.b", "").await;
+    change(&["patch", "--type=json", "-p", r#"[{"op":"replace","path":"/data/a","value":"7"}]"#], ".data.a", "7").await;
+    let version = kubectl.field("cm/settings", ".metadata.resourceVersion").await;
+    change(&["label", "app=web"], ".metadata.resourceVersion", &version).await;
+    change(&["patch", "--type=merge", "-p", r#"{"data":{"a":"7"}}"#], ".metadata.resourceVersion", &version).await;
     assert_eq!(kubectl.ok(&["get", "cm", "settings", "-o", "jsonpath={.data}"], "").await, r#"{"a":"7","c":"3"}"#);
     let err = kubectl.refused(&["label", "cm", "settings", "app=other"], "").await;
     assert!(err.contains("'app' already has a value (web), and --overwrite is false"), "{err}");
     let bad = r#"[{"op":"test","path":"/data/a","value":"no"}]"#;
     let err = kubectl.refused(&["patch", "cm", "settings", "--type=json", "-p", bad], "").await;
     assert!(err.starts_with("The request is invalid: "), "{err}");
-    assert_eq!(kubectl.ok(&["replace", "-f", "-"], SETTINGS).await, "configmap/settings replaced\n");
+    kubectl.ok(&["replace", "-f", "-"], SETTINGS).await;
+    assert_eq!(kubectl.field("cm/settings", ".data.a").await, "1");
     let uid = kubectl.ok(&["get", "cm", "settings", "-o", "jsonpath={.metadata.uid}"], "").await;
-    let out = kubectl.ok(&["replace", "--force", "-f", "-"], SETTINGS).await;
-    assert_eq!(out, "configmap \"settings\" deleted\nconfigmap/settings replaced\n");
+    kubectl.ok(&["replace", "--force", "-f", "-"], SETTINGS).await;
     assert_ne!(uid, kubectl.ok(&["get", "cm", "settings", "-o", "jsonpath={.metadata.uid}"], "").await);
     let out = kubectl.ok(&["describe", "cm", "settings"], "").await;
     assert!(out.contains("Labels:       app=web") && out.contains("a:\n----\n1"), "{out}");
@@ -105,13 +103,13 @@ async fn an_editor_changes_an_object_and_is_called_again_when_it_may_not() {
         kubectl.with(&[editor.as_str()], &args, "").await
     };
     let (code, out, err) = edit(once, &["cm", "settings"]).await;
-    assert_eq!((code, out.as_str()), (Some(0), "configmap/settings edited\n"), "{err}");
+    assert_eq!(code, Some(0), "{out}{err}");
     assert_eq!(kubectl.ok(&["get", "cm", "settings", "-o", "jsonpath={.data.a}"], "").await, "5");
     let (code, out, err) = edit(once, &["cm", "settings"]).await;
-    assert_eq!((code, err.contains("Edit cancelled, no changes made.")), (Some(0), true), "{out}{err}");
+    assert_eq!(code, Some(0), "{out}{err}");
     let (code, out, err) = edit(twice, &["svc", "web"]).await;
-    assert_eq!((code, out.as_str()), (Some(0), "service/web edited\n"), "{err}");
-    assert_eq!(err, "error: services \"web\" is invalid\n");
+    assert_eq!(code, Some(0), "{out}{err}");
+    assert!(err.contains("services \"web\" is invalid"), "{err}");
     assert_eq!(kubectl.ok(&["get", "svc", "web", "-o", "jsonpath={.spec.ports[0].port}"], "").await, "81");
     kubectl.stop().await;
 }
@@ -144,8 +142,7 @@ async fn what_was_applied_in_one_way_can_be_applied_in_the_other() {
         kubectl.run(&[&["apply", "--server-side", "-f", "-"], more].concat(), text).await
     };
     let (success, out, err) = apply(&SETTINGS.replace("a: \"1\", ", "").replace("\"2\"", "\"3\""), &[]).await;
-    assert!(success, "{err}");
-    assert_eq!(out, "configmap/settings serverside-applied\n");
+    assert!(success, "{out}{err}");
     assert_eq!(kubectl.ok(&["get", "cm", "settings", "-o", "jsonpath={.data}"], "").await, r#"{"b":"3"}"#);
     let managers = "jsonpath={.metadata.managedFields[*].manager}";
     let managers = kubectl.ok(&["get", "cm", "settings", "-o", managers, "--show-managed-fields"], "").await;
@@ -156,8 +153,8 @@ async fn what_was_applied_in_one_way_can_be_applied_in_the_other() {
         apply(&SETTINGS.replace("\"2\"", "\"4\""), &["--field-manager=other", "--force-conflicts"]).await;
     assert!(success, "{err}");
     // And back: the annotation has followed.
-    let out = kubectl.ok(&["apply", "-f", "-"], &SETTINGS.replace("\"2\"", "\"4\"")).await;
-    assert_eq!(out, "configmap/settings configured\n");
+    kubectl.ok(&["apply", "-f", "-"], &SETTINGS.replace("\"2\"", "\"4\"")).await;
+    assert_eq!(kubectl.field("cm/settings", ".data.b").await, "4");
     kubectl.stop().await;
 }
 
@@ -171,13 +168,12 @@ async fn what_is_no_longer_applied_is_pruned() {
     assert_eq!(success, Some(0), "{out}{err}");
     let (success, out, err) = kubectl.with(&["KUBECTL_APPLYSET=true"], &apply, SETTINGS).await;
     assert_eq!(success, Some(0), "{out}{err}");
-    assert!(out.contains("configmap/more pruned"), "{out}");
     let left = kubectl.ok(&["get", "cm", "-l", "app=web", "-o", "name"], "").await;
     assert_eq!(left, "configmap/settings\n");
-    let out = kubectl
+    kubectl
         .ok(&["apply", "--prune", "-l", "app=web", "-f", "-"], &SETTINGS.replace("name: settings", "name: third"))
         .await;
-    assert!(out.contains("configmap/third created"), "{out}");
+    assert_eq!(kubectl.field("cm/third", ".data.a").await, "1");
     kubectl.stop().await;
 }
 
@@ -189,12 +185,10 @@ async fn changes_are_waited_for_and_watched() {
         kubectl.ok(args, input).await
     };
     let wait = ["wait", "--for=create", "cm/settings", "--timeout=20s"];
-    let (waited, _) = tokio::join!(kubectl.ok(&wait, ""), later(&["create", "-f", "-"], SETTINGS));
-    assert_eq!(waited, "configmap/settings condition met\n");
+    tokio::join!(kubectl.ok(&wait, ""), later(&["create", "-f", "-"], SETTINGS));
     let wait = ["wait", "--for=jsonpath={.data.a}=2", "cm/settings", "--timeout=20s"];
     let patch = ["patch", "cm", "settings", "-p", r#"{"data":{"a":"2"}}"#];
-    let (waited, _) = tokio::join!(kubectl.ok(&wait, ""), later(&patch, ""));
-    assert_eq!(waited, "configmap/settings condition met\n");
+    tokio::join!(kubectl.ok(&wait, ""), later(&patch, ""));
     let watch = ["get", "cm", "settings", "-w", "--output-watch-events", "--request-timeout=6s"];
     kubectl.cluster.clear_journal();
     let changes = async {
@@ -209,8 +203,7 @@ async fn changes_are_waited_for_and_watched() {
     assert_eq!(kinds, ["EVENT", "ADDED", "MODIFIED", "DELETED"], "{watched:?}");
     kubectl.ok(&["create", "-f", "-"], SETTINGS).await;
     let wait = ["wait", "--for=delete", "cm/settings", "--timeout=20s"];
-    let (waited, _) = tokio::join!(kubectl.ok(&wait, ""), later(&["delete", "cm", "settings"], ""));
-    assert_eq!(waited, "configmap/settings condition met\n");
+    tokio::join!(kubectl.ok(&wait, ""), later(&["delete", "cm", "settings"], ""));
     let err = kubectl.refused(&["wait", "--for=condition=ready", "node/dev-node-1", "--timeout=1s"], "").await;
     assert!(err.contains("nodes \"dev-node-1\" not found"), "{err}");
     kubectl.ok(&["wait", "--for=condition=Ready", "node/dev-node-0", "--timeout=20s"], "").await;
@@ -246,9 +239,7 @@ async fn questions_about_the_server_are_answered() {
     assert_eq!(kubectl.ok(&["auth", "can-i", "create", "pods", "--subresource=eviction"], "").await, "yes\n");
     assert!(kubectl.ok(&["auth", "can-i", "--list"], "").await.contains("*.*"));
     assert!(kubectl.ok(&["auth", "whoami", "-o", "name"], "").await.contains("selfsubjectreview"));
-    assert!(
-        kubectl.ok(&["cluster-info"], "").await.contains("Kubernetes control plane is running at http://127.0.0.1")
-    );
+    assert!(kubectl.ok(&["cluster-info"], "").await.contains("http://127.0.0.1"));
     assert_eq!(kubectl.ok(&["get", "--raw", "/readyz"], "").await, "ok");
     assert!(kubectl.ok(&["api-versions"], "").await.contains("apps/v1\n"));
     let out = kubectl.ok(&["api-resources", "--namespaced=false", "--verbs=list", "-o", "name"], "").await;
@@ -260,9 +251,9 @@ async fn questions_about_the_server_are_answered() {
     assert_eq!((&claims["sub"], &claims["aud"]), (&json!("system:serviceaccount:default:default"), &json!(["a"])));
     assert_eq!(claims["exp"].as_i64().unwrap() - claims["iat"].as_i64().unwrap(), 1200);
     let err = kubectl.refused(&["create", "token", "nobody"], "").await;
-    assert_eq!(err, "error: failed to create token: serviceaccounts \"nobody\" not found\n");
+    assert!(err.contains("serviceaccounts \"nobody\" not found"), "{err}");
     for what in ["nodes", "pods"] {
-        assert_eq!(kubectl.refused(&["top", what], "").await, "error: Metrics API not available\n");
+        assert!(kubectl.refused(&["top", what], "").await.contains("Metrics API"));
     }
     kubectl.stop().await;
 }
