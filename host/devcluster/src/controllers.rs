@@ -16,6 +16,7 @@ mod namespaces;
 mod network;
 mod pods;
 mod replicas;
+mod retention;
 mod sets;
 mod storage;
 mod work;

@@ -10,6 +10,7 @@ use super::{
     is_terminating, is_true,
     pods::PODS,
     replicas::{Census, count, create_pod, delete_pod, generation, pod_of},
+    retention::update_claim_owners,
     short_hash,
     work::Item,
 };
@@ -79,7 +80,8 @@ pub(super) fn stateful_set(context: &Context, item: &Item) -> Result<Next, ApiEr
                     set(&mut pod, &["spec", "subdomain"], subdomain);
                 }
                 mount_claims(object, &mut pod);
-                context.create("v1", "Pod", namespace, pod)?;
+                let pod = context.create("v1", "Pod", namespace, pod)?;
+                update_claim_owners(context, object, &pod.value, false)?;
                 tell(context, object, "Create", &pod_name)?;
                 progressed = true;
             }
@@ -100,6 +102,9 @@ pub(super) fn stateful_set(context: &Context, item: &Item) -> Result<Next, ApiEr
     }
     let ordinal_of =
         |pod: &Stored| text(&pod.value, &["metadata", "name"]).rsplit('-').next().and_then(|n| n.parse::<i64>().ok());
+    for pod in &pods {
+        update_claim_owners(context, object, &pod.value, ordinal_of(pod).is_some_and(|n| !ordinals.contains(&n)))?;
+    }
     let mut surplus = pods
         .iter()
         .filter(|pod| ordinal_of(pod).is_none_or(|n| !ordinals.contains(&n)) && !is_terminating(&pod.value))

@@ -415,6 +415,7 @@ async fn a_deployment_that_does_not_progress_says_so_and_recreate_stops_first() 
 }
 
 mod controlled;
+mod retention;
 mod runs;
 
 #[tokio::test(start_paused = true)]
