@@ -15,12 +15,20 @@ pub use normalize::normalize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{Error, Options};
 
-/// Deserializes a single document.
+/// Deserializes a single document. Empty documents around it, such as after a final `---`, are ignored.
 ///
 /// # Errors
 /// The input is not YAML, does not fit `T`, or exceeds the budget in `options`.
 pub fn from_str<T: DeserializeOwned>(text: &str, options: Options) -> Result<T, Error> {
-    parse(text, options, |text, options| serde_saphyr::from_str_with_options(text, options))
+    parse(text, options, |text, options| {
+        serde_saphyr::from_str_with_options(text, options.clone()).or_else(|error| {
+            if !matches!(error.without_snippet(), Error::MultipleDocuments { .. }) {
+                return Err(error);
+            }
+            let documents = serde_saphyr::from_multiple_with_options(text, options)?;
+            <[T; 1]>::try_from(documents).map(|[document]| document).map_err(|_| error)
+        })
+    })
 }
 
 /// Deserializes all documents that are not empty.

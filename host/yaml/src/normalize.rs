@@ -13,7 +13,7 @@ const GROWTH_SLACK: usize = 4096;
 /// * Tabs between tokens become spaces.
 /// * Comments are removed, including those with no space before the `#`.
 /// * The escape `\'` becomes `'`, and `*alias:` becomes `*alias :`.
-/// * In flow collections, plain scalars that end with `-` or `:` are quoted.
+/// * Plain scalars that only go-yaml reads as strings are quoted, such as the dash in `[cat, -]`.
 ///
 /// Returns `None` if nothing changes, if a quote or bracket is unbalanced, or if the result would be too large.
 #[must_use]
@@ -119,6 +119,7 @@ impl Scanner<'_> {
                     self.output.push(b' ');
                 }
             }
+            b'!' if self.rest.starts_with(b"!!timestamp ") => self.replace("!!timestamp".len(), b"!!str"),
             b'!' => self.copy(self.count(0, |byte| !is_whitespace(byte))),
             b'"' | b'\'' => self.quoted_scalar(first)?,
             _ => self.plain_scalar()?,
@@ -180,7 +181,7 @@ impl Scanner<'_> {
             [_, .., b'-' | b':'] => true,
             _ => false,
         };
-        if self.flow_depth > 0 && ends_with_indicator {
+        if (self.flow_depth > 0 && ends_with_indicator) || needs_quotes(&self.output[start..]) {
             let scalar = String::from_utf8(self.output.split_off(start)).ok()?;
             self.output.extend(format!("'{}'", scalar.replace('\'', "''")).bytes());
         }
@@ -278,6 +279,11 @@ impl Scanner<'_> {
         let length = self.output.len() + spaces;
         (length <= self.output_max).then(|| self.output.resize(length, b' '))
     }
+}
+
+/// Whether a plain scalar is a string only to go-yaml: it starts with a BOM, or overflows a float like the Git hash `1234e567`.
+fn needs_quotes(scalar: &[u8]) -> bool {
+    str::from_utf8(scalar).is_ok_and(|text| text.starts_with('\u{feff}') || text.parse().is_ok_and(f64::is_infinite))
 }
 
 fn is_blank(byte: u8) -> bool {

@@ -176,7 +176,11 @@ fn options() -> Options {
 }
 
 fn malformed(file: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
-    let mut problem = Problem::new("MalformedYaml", file, "", plain(&error.without_snippet().to_string()));
+    let message = match error.without_snippet() {
+        serde_saphyr::Error::MultipleDocuments { .. } => "has more than one YAML document; remove the `---`".to_owned(),
+        error => plain(&error.to_string()),
+    };
+    let mut problem = Problem::new("MalformedYaml", file, "", message);
     problem.line = error.location().map(|place| place.line());
     problem.column = error.location().map(|place| place.column());
     vec![problem]

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
+use saphyr_parser::{Event, Parser, ScalarStyle, Span, Tag};
 use serde_json::{Map, Value as Json};
 
 use super::scalar::{Scalar, resolve};
@@ -57,6 +57,12 @@ pub(crate) fn read(text: &str, nodes: usize) -> Result<Json, ReadError> {
             return Err(ReadError { line: 1, column: 0, message, too_large: false });
         }
     }
+    // The parser would end the document at a BOM without an error.
+    if text.contains("\n\u{feff}")
+        && let Some(Ok(value)) = barbless_yaml::normalize(text).map(|text| parse(&text, nodes))
+    {
+        return Ok(value);
+    }
     match parse(text, nodes) {
         Err(error) if !error.too_large => barbless_yaml::normalize(text).map_or(Err(error), |text| parse(&text, nodes)),
         result => result,
@@ -106,7 +112,7 @@ fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
                 break;
             }
             Event::Scalar(value, style @ (ScalarStyle::Literal | ScalarStyle::Folded), anchor, tag)
-                if cut_off.is_some_and(|end| span.end.index() >= end) && value.ends_with('\n') =>
+                if cut_off.is_some_and(|end| span.end.index() >= end) && has_added_line_break(&value, span) =>
             {
                 let value = value[..value.len() - 1].to_string().into();
                 reader.event(Event::Scalar(value, style, anchor, tag)).map_err(|mut error| {
@@ -121,6 +127,15 @@ fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
         }
     }
     Ok(reader.root.unwrap_or(Json::Null))
+}
+
+/// Whether the parser appended a line break to a block scalar that ends with the input.
+fn has_added_line_break(value: &str, span: Span) -> bool {
+    // The span of an empty scalar starts at its header. Any other starts at the indentation of its content.
+    if value == "\n" {
+        return span.end.line() == span.start.line() + 1;
+    }
+    value.ends_with('\n') && value.contains(|c| c != '\n') && span.end.col() >= span.start.col()
 }
 
 /// go-yaml's words for the common mistakes.
@@ -453,6 +468,24 @@ mod tests {
         let cases: Vec<(String, Json)> = serde_json::from_str(include_str!("../../../yaml/src/go-yaml.json")).unwrap();
         for (text, expected) in cases {
             assert_eq!(read(&text, 100).expect(&text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_block_scalar_at_the_end_keeps_only_its_own_line_breaks() {
+        for (scalar, expected) in [
+            ("|\n    x\n  ", "x\n"),
+            ("|\n  x\n  ", "x\n"),
+            ("|\n  x\n   ", "x\n "),
+            ("|\n  x", "x"),
+            (">\n  x\n ", "x\n"),
+            ("|+\n  x\n\n ", "x\n\n"),
+            ("|-\n  x\n ", "x"),
+            ("|+\n ", ""),
+            ("|+\n\n ", "\n"),
+            ("|+\n\n\n     ", "\n\n"),
+        ] {
+            assert_eq!(read(&format!("a: {scalar}"), 100).unwrap()["a"], expected, "{scalar:?}");
         }
     }
 
