@@ -1,11 +1,13 @@
 //! `.Release.Name` is chosen once.
 
 use barbless::driver::instance::Grants;
+use barbless_cluster::Record;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::json;
 
-use super::chart::{deployment, service};
+use super::Site;
+use super::chart::{chart, config_map, deployment, service};
 use super::site::{pack, unpack};
 use crate::world::{Running, World, nothing, package};
 
@@ -76,7 +78,7 @@ async fn the_name_survives_a_record_rewritten_by_helm_a_changed_package_and_a_ro
     app.ready().await;
     let mut history = world.cluster.release_history(&app.id).await.unwrap();
     history.retain(|record| record.rollback_of == Some(1));
-    assert_eq!(barbless_cluster::Record::identity_of(&history).unwrap().name, "r", "one record is enough");
+    assert_eq!(Record::identity_of(&history).unwrap().name, "r", "one record is enough");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,4 +99,18 @@ async fn name_and_passwords_survive_a_restart_during_a_suspension() {
     assert_name(&app, &name).await;
     assert_eq!(app.object("v1", "ConfigMap", &name).await.unwrap()["data"]["password"], before["data"]["password"]);
     assert_eq!(app.object("v1", "Secret", "sh.helm.release.v1.r.suspended").await, None);
+}
+
+#[tokio::test]
+async fn a_take_over_that_stored_no_identity_keeps_its_dot_and_its_keys() {
+    let site = Site::new().await.with(|options| options.take_over = true);
+    site.helm_record(1, "deployed", &[]).await;
+    site.upgrade(&chart().put("a.yaml", [config_map("x")])).await.unwrap();
+    let assert_legacy = async || {
+        let identity = Record::identity_of(&site.cluster.release_history(&site.id).await.unwrap()).unwrap();
+        assert_eq!((identity.name, identity.ecdsa_certificates), (format!("{}.r", site.id.namespace()), true));
+    };
+    assert_legacy().await;
+    site.cluster.mark_uninstalling(&mut site.last().await, "suspension", jiff::Timestamp::now()).await.unwrap();
+    assert_legacy().await;
 }

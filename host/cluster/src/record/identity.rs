@@ -52,7 +52,8 @@ impl Record {
     /// Helm's current revision, if the adoption of this history has not succeeded yet.
     #[must_use]
     pub fn awaiting_adoption(history: &[Self]) -> Option<&Self> {
-        let succeeded = |it: &Self| matches!(it.status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
+        use ReleaseStatus::{Deployed, Superseded, Uninstalling};
+        let succeeded = |it: &Self| matches!(it.status, Deployed | Superseded | Uninstalling);
         let current = match history.iter().rfind(|it| succeeded(it)) {
             Some(deployed) => Some(deployed).filter(|it| it.is_rendered_by_helm()),
             None => history.iter().rfind(|it| it.is_rendered_by_helm()),
