@@ -43,7 +43,6 @@ struct Chart {
     templates: Vec<(String, ByteString)>,
     /// What `.Files` shows.
     files: BTreeMap<ByteString, Rc<[u8]>>,
-    crds: Vec<(String, Rc<str>)>,
     children: Vec<Self>,
 }
 
@@ -230,7 +229,10 @@ fn collect(chart: &Chart, path: &str, is_root: bool, values: &Value, roots: &Roo
 
 /// What stands in `crds/`, that of a parent before that of its subcharts.
 fn definitions(chart: &Chart, path: &str, into: &mut Vec<(String, String)>) {
-    into.extend(chart.crds.iter().map(|(name, text)| (format!("{path}/{name}"), text.to_string())));
+    let crds = chart.files.iter().filter(|(name, _)| is_crd(name));
+    into.extend(
+        crds.map(|(name, content)| (format!("{path}/{name}"), barbless_yaml::decode_lossy(content).into_owned())),
+    );
     for child in &chart.children {
         definitions(child, &format!("{path}/charts/{}", child.name()), into);
     }

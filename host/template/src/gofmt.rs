@@ -265,7 +265,17 @@ pub(crate) fn write_value(out: &mut Vec<u8>, value: &Value, depth: usize) -> boo
         Value::Bytes(bytes) => {
             out.push(b'[');
             for (i, byte) in bytes.iter().enumerate() {
-                let _ = write!(out, "{}{byte}", if i > 0 { " " } else { "" });
+                // Some charts print their whole context, with megabytes of files; `write!` is too slow for that.
+                if i > 0 {
+                    out.push(b' ');
+                }
+                if *byte >= 100 {
+                    out.push(b'0' + byte / 100);
+                }
+                if *byte >= 10 {
+                    out.push(b'0' + byte / 10 % 10);
+                }
+                out.push(b'0' + byte % 10);
             }
             out.push(b']');
         }

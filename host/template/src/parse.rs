@@ -178,7 +178,7 @@ impl<'a> Parser<'a> {
     }
 
     fn add(&mut self, name: Rc<str>, root: Vec<Node>) -> Parsed<()> {
-        let tree = Tree { name, file: self.file.clone(), text: self.text.clone(), root };
+        let tree = Tree { name, file: self.file.clone(), text: self.text.clone(), root: root.into() };
         let place = self.names.get(&tree.name).copied();
         match place.and_then(|place| self.trees.get_mut(place)) {
             None => {

@@ -405,6 +405,8 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
     order.sort_by_key(|template| std::cmp::Reverse((template.path.matches('/').count(), template.path.as_str())));
     let mut set = Templates::default();
     let mut own = HashMap::new();
+    // Every subchart vendors its own copy of a library chart; each text is parsed once.
+    let mut parsed: BTreeMap<&[u8], Vec<Rc<parse::ast::Tree>>> = BTreeMap::new();
     for template in &order {
         if template.text.len() > limits.template_bytes {
             return Err(Error::limit(&template.path, Limit::TemplateSize));
@@ -413,8 +415,14 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
             return Err(Error::limit(&template.path, Limit::Deadline));
         }
         let file: Rc<str> = template.path.as_str().into();
-        let trees = parse::parse(&file, &template.text, limits.nesting, &funcs::exists)
-            .map_err(|error| Error::parse(&template.path, &template.text, &error))?;
+        let trees = match parsed.get(template.text.as_bytes()) {
+            Some(trees) => trees.iter().map(|tree| Rc::new(tree.in_file(&file))).collect(),
+            None => parse::parse(&file, &template.text, limits.nesting, &funcs::exists)
+                .map_err(|error| Error::parse(&template.path, &template.text, &error))?,
+        };
+        if is_partial(&template.path) {
+            parsed.insert(template.text.as_bytes(), trees.clone());
+        }
         if let Some(main) = trees.first() {
             own.insert(template.path.as_str(), main.clone());
         }

@@ -112,9 +112,6 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
         if path.starts_with("templates/") {
             chart.templates.push((path.into(), content.into()));
         } else if !is_hidden {
-            if is_crd(path) {
-                chart.crds.push((path.into(), decode_lossy(content).into()));
-            }
             chart.files.insert(path.into(), Rc::from(content));
         }
     }

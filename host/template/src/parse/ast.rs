@@ -11,10 +11,16 @@ pub(crate) struct Tree {
     pub(crate) file: Rc<str>,
     /// The whole text of that file.
     pub(crate) text: ByteString,
-    pub(crate) root: Vec<Node>,
+    pub(crate) root: Rc<[Node]>,
 }
 
 impl Tree {
+    /// The same tree as part of another file with the same text.
+    pub(crate) fn in_file(&self, file: &Rc<str>) -> Self {
+        let name = if self.name == self.file { file } else { &self.name };
+        Self { name: name.clone(), file: file.clone(), text: self.text.clone(), root: self.root.clone() }
+    }
+
     /// Whether it holds nothing but white space: such a definition does not replace another.
     pub(crate) fn is_empty(&self) -> bool {
         self.root.iter().all(|node| matches!(node, Node::Text { text, .. } if text.trim().is_empty()))

@@ -83,3 +83,20 @@ fn crds_are_printed_without_being_parsed() {
         rendered.unwrap().helm_template(&crate::Shown { crds: true, ..Default::default() }).unwrap().contains("a: [")
     );
 }
+
+#[test]
+fn identical_partials_keep_their_own_file_names() {
+    let partial = "{{ define `d` }}{{ index nil 1 }}{{ end }}own";
+    let render = |text| {
+        package(&[
+            CHART,
+            SUBCHART,
+            ("charts/s/templates/_p", partial),
+            ("templates/_p", partial),
+            ("templates/a.txt", text),
+        ])
+        .text()
+    };
+    assert_eq!(render("{{ include `p/templates/_p` . }}{{ include `p/charts/s/templates/_p` . }}").unwrap(), "ownown");
+    assert!(render("{{ include `d` . }}").unwrap_err().helm().contains("p/templates/_p:1"));
+}
