@@ -199,7 +199,9 @@ fn chart(args: &Render) -> Result<template::Rendered, Report> {
         lookup: &template::NoLookup,
         deadline: &late,
     };
-    template::render(&input).map_err(|error| report(&error))
+    let mut options = template::Options::default();
+    options.skip_crd_parsing = true;
+    template::render_with(&input, &options).map_err(|error| report(&error))
 }
 
 /// A failure of a template for the user.

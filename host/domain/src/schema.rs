@@ -9,6 +9,7 @@
 
 mod defaults;
 mod expand;
+mod pattern;
 mod rule;
 
 use std::collections::BTreeSet;

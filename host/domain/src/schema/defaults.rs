@@ -17,7 +17,9 @@ impl KeyPatterns {
         let mut open = vec![schema];
         while let Some(schema) = open.pop() {
             for (pattern, member) in named(schema, "patternProperties") {
-                patterns.extend(build(&json!({"pattern": pattern})).map(|it| (pattern.clone(), it)));
+                patterns.extend(
+                    build(&json!({"pattern": super::pattern::to_ecmascript(pattern)})).map(|it| (pattern.clone(), it)),
+                );
                 open.push(member);
             }
             open.extend(named(schema, "properties").map(|(_, member)| member));
@@ -36,6 +38,12 @@ fn named<'a>(schema: &'a Value, keyword: &str) -> impl Iterator<Item = (&'a Stri
     schema[keyword].as_object().into_iter().flatten()
 }
 
+/// As in Deckhouse, `default: null` means no default where the type does not allow null.
+fn default_of(schema: &Value) -> Option<&Value> {
+    let forbids_null = schema["type"].as_str().is_some_and(|it| it != "null") && schema["nullable"] != true;
+    schema.get("default").filter(|default| !(default.is_null() && forbids_null))
+}
+
 /// Returns `None` once the budget is spent. A step counts as a byte, which bounds the time as well.
 pub(super) fn fill(schema: &Value, patterns: &KeyPatterns, value: &mut Value, budget: &mut usize) -> Option<()> {
     *budget = budget.checked_sub(1)?;
@@ -43,7 +51,7 @@ pub(super) fn fill(schema: &Value, patterns: &KeyPatterns, value: &mut Value, bu
         Value::Object(object) => {
             for (name, schema) in named(schema, "properties") {
                 *budget = budget.checked_sub(1)?;
-                if let (None, Some(default)) = (object.get(name), schema.get("default")) {
+                if let (None, Some(default)) = (object.get(name), default_of(schema)) {
                     *budget = budget.checked_sub(name.len() + footprint(default))?;
                     object.insert(name.clone(), default.clone());
                 }

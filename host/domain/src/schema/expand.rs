@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
+use super::pattern::to_ecmascript;
 use crate::package::document::{Document, push, segments};
 use crate::package::{Problem, kind, nearest};
 
@@ -276,6 +277,10 @@ pub(super) fn json_schema(schema: &Value) -> Value {
         let value = match (key.as_str(), value) {
             ("nullable" | "default" | "example" | "examples" | "title" | "description", _) => continue,
             (key, _) if key.starts_with("x-") => continue,
+            ("pattern", Value::String(pattern)) => to_ecmascript(pattern).into(),
+            ("patternProperties", Value::Object(schemas)) => {
+                schemas.iter().map(|(pattern, schema)| (to_ecmascript(pattern), json_schema(schema))).collect()
+            }
             (key, Value::Object(schemas)) if NAMED.contains(&key) => {
                 Value::Object(schemas.iter().map(|(name, schema)| (name.clone(), json_schema(schema))).collect())
             }

@@ -638,3 +638,28 @@ fn defaults_are_filled_below_pattern_properties() {
     assert_eq!(value, json!({"web-a": {"port": 80}, "web-b": {"port": 1}, "db": {"other": true}}));
     assert_eq!(schema.validate("values", &value, None), Ok(()));
 }
+
+#[test]
+fn patterns_in_go_syntax_match_as_in_go() {
+    for (pattern, good, bad) in [
+        (r"^(?P<major>\d+)$", "12", "a"),
+        (r"^(?i)on$|^off$", "OFF", "no"),
+        (r"^[[:alpha:]_]+$", "a_B", ":"),
+        (r"\Aa\z", "a", "ab"),
+        (r"^[\w-.]+$", "a-b.c", "a/b"),
+        (r"^\pL\\z$", r"я\z", r"1\z"),
+    ] {
+        let schema = schema(&json!({"properties": {"a": {"pattern": pattern}}}).to_string());
+        let matches = [good, bad].map(|text| schema.validate("values", &json!({"a": text}), None).is_ok());
+        assert_eq!(matches, [true, false], "{pattern}");
+    }
+}
+
+#[test]
+fn a_null_default_is_filled_only_where_null_is_allowed() {
+    let schema =
+        schema("properties: {a: {type: string, default: null}, b: {type: string, nullable: true, default: null}}");
+    let mut value = json!({});
+    schema.fill_defaults("values", &mut value).unwrap();
+    assert_eq!(value, json!({"b": null}));
+}
