@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use barbless_devcluster::DevCluster;
+use barbless_domain::package::document::Document;
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use tower::ServiceBuilder;
@@ -28,6 +29,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Package(command) => runtime()?.block_on(crate::catalogue::command::run(&command)),
         Command::Render(args) => render::command(&args),
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
+        Command::Permissions(args) => runtime()?.block_on(crate::permissions::command(&args)),
         Command::Health(args) => runtime()?.block_on(crate::health::command(&args)),
         Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => crate::health::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(fixtures::command(&args)),
@@ -186,11 +188,9 @@ pub(crate) fn yaml(document: &impl serde::Serialize) -> Result<String, Report> {
 /// # Errors
 /// If it cannot be read, or is neither.
 pub(crate) fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
-    const BYTES: u64 = 4 * 1024 * 1024;
-    let place = path.display().to_string();
-    let bytes = crate::bundle::read_bounded(path, BYTES).map_err(|report| report.at(place.clone()))?;
-    let text = String::from_utf8(bytes).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place.clone()))?;
-    serde_saphyr::from_str(&text).map_err(|error| Report::new("BadYaml", error.to_string()).at(place))
+    let (place, text) = (path.display().to_string(), read_text(path)?);
+    barbless_yaml::from_str(&text, serde_saphyr::Options::default())
+        .map_err(|error| Report::new("BadYaml", error.to_string()).at(place))
 }
 
 /// The same for a file that an argument names: what is wrong with its contents is wrong usage.
@@ -202,6 +202,19 @@ pub(crate) fn read_argument(path: &Path) -> Result<serde_json::Value, Report> {
         "BadYaml" | "NotUtf8" => report.exit(Exit::Usage),
         _ => report,
     })
+}
+
+/// Reads a values file as Helm does: `0644` is octal, and the last of two equal keys wins.
+pub(crate) fn read_values(path: &Path) -> Result<serde_json::Value, Report> {
+    let document = Document::parse_lenient(&path.display().to_string(), &read_text(path)?);
+    document.map(|it| it.value).map_err(|problems| Report::from(crate::driver::failure_of(&problems)).exit(Exit::Usage))
+}
+
+fn read_text(path: &Path) -> Result<String, Report> {
+    const BYTES: u64 = 4 * 1024 * 1024;
+    let place = path.display().to_string();
+    let bytes = crate::bundle::read_bounded(path, BYTES).map_err(|report| report.at(&place))?;
+    barbless_yaml::decode(&bytes).map(String::from).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place))
 }
 
 /// Writes data to standard output.

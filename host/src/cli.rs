@@ -15,12 +15,14 @@ mod history;
 mod https;
 mod operator;
 pub mod package;
+mod permissions;
 
 pub use debug::{Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
 pub use health::{Health, HealthChecks};
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use https::Https;
 pub use operator::Operator;
+pub use permissions::Permissions;
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
@@ -59,6 +61,8 @@ pub enum Command {
     Render(Render),
     /// Show what installing or upgrading a package would do, without doing it; exit code 3 if it would do anything.
     Plan(Plan),
+    /// Print the permissions that a package or Helm chart needs, as a block for package.yaml or a grant.
+    Permissions(Permissions),
     /// Run the test cases of a package: what goes into a hook, and what should come of it.
     Test(Test),
     /// Look into the applications of a cluster.
@@ -98,8 +102,12 @@ pub enum Output {
 /// `barbless dev`
 #[derive(Debug, Args)]
 pub struct Dev {
-    /// Folder of the package, or of a platform: one with `modules/`.
+    /// Folder of a package, a Helm chart or a platform (one with `modules/`), or a chart archive (.tgz).
     pub package: PathBuf,
+    /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
+    /// the package's requirements.
+    #[arg(long, value_name = "FILE")]
+    pub platform: Option<PathBuf>,
     /// Install, change a setting, delete (of a platform: disable all modules), report, and end.
     #[arg(long)]
     pub once: bool,
@@ -110,7 +118,7 @@ pub struct Dev {
     #[arg(long)]
     pub name: Option<String>,
     /// Settings of the application (YAML or JSON file); those of `dev.yaml` unless given.
-    #[arg(long, value_name = "FILE")]
+    #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// Grant just this (YAML file: `permissions`, optionally `interfaces`), not all that the package asks for.
     #[arg(long, value_name = "FILE")]
@@ -204,6 +212,10 @@ pub struct Render {
     /// Folder of the package or chart, or a packed chart (.tgz); or NAMESPACE/NAME of an application, which the
     /// operator renders with its current values.
     pub package: PathBuf,
+    /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
+    /// the package's requirements.
+    #[arg(long, value_name = "FILE")]
+    pub platform: Option<PathBuf>,
     /// Settings of a package, or values of a chart (YAML or JSON files, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE")]
     pub values: Vec<PathBuf>,
@@ -284,6 +296,7 @@ impl Render {
             || switches.contains(&true)
             || !self.values.is_empty()
             || self.name.is_some()
+            || self.platform.is_some()
             || self.kube_version.is_some()
     }
 }
@@ -296,8 +309,12 @@ impl Render {
                         `barbless dev --data-dir` keeps, else that of KUBECONFIG, else an empty one."
 )]
 pub struct Plan {
-    /// Folder of the package.
+    /// Folder of the package or Helm chart, or a chart archive (.tgz).
     pub package: PathBuf,
+    /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
+    /// the package's requirements.
+    #[arg(long, value_name = "FILE")]
+    pub platform: Option<PathBuf>,
     /// Namespace of the application.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,

@@ -9,41 +9,44 @@ use std::time::{Duration, Instant};
 use barbless_cluster::Cluster;
 use barbless_devcluster::{DevCluster, Server};
 use barbless_domain::event::Event;
-use barbless_domain::grant::{Grant, INSTANCE_LABEL, Interface, Permission};
+use barbless_domain::grant::{Grant, Interface, Permission};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::leftovers::Leftovers;
 use barbless_domain::operation::OperationResult;
 use barbless_domain::package::{Manifest, PackageType};
 use barbless_domain::pipeline::App;
-use barbless_domain::requirement::{Platform, parse_version};
+use barbless_domain::requirement::Platform;
 use barbless_domain::run::{RunEnd, RunRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
+use self::leftovers::{everything, leftovers, listed, stateful_sets};
 use crate::app;
 use crate::build;
 use crate::bundle::{self, Folder};
 use crate::cli::{Dev, Output};
 use crate::devcluster;
 use crate::driver::instance::Grants;
+use crate::driver::permissions::{AutoGrant, Purpose};
 use crate::driver::{self, Handle, Instance, Services};
+use crate::local_platform::LocalPlatform;
 use crate::metrics::Metrics;
 use crate::notice::{Notice, Notices};
 use crate::report::{Exit, Report};
 use crate::runs::RunLog;
 use crate::ui::Ui;
 
+mod leftovers;
 mod observe;
 pub(crate) mod platform;
 
 /// Version of Kubernetes that the API in this process is like.
-const KUBERNETES_VERSION: &str = "v1.37.0";
+pub(crate) const KUBERNETES_VERSION: &str = "v1.37.0";
 /// How long the last status of the application may take to be written.
 const LAST_WORD: Duration = Duration::from_secs(2);
-/// How long the garbage of a deleted application may take to be collected.
-const COLLECTION: Duration = Duration::from_secs(15);
 
 /// `dev.yaml` beside `package.yaml`: what a user of the package would do. Not part of the bundle.
 #[derive(Debug, Default, Deserialize)]
@@ -55,6 +58,20 @@ pub(crate) struct Script {
     objects: Vec<Value>,
     /// What `--once` does once it is installed.
     change: Change,
+    /// Read by [`LocalPlatform`].
+    #[serde(rename = "platform")]
+    _platform: serde::de::IgnoredAny,
+}
+
+impl Script {
+    /// The settings before the change, and after it if they differ.
+    pub(crate) fn all_settings(&self) -> Vec<Value> {
+        let mut changed = self.settings.clone();
+        barbless_template::merge(&mut changed, self.change.settings.clone());
+        let mut all = vec![Value::Object(self.settings.clone()), Value::Object(changed)];
+        all.dedup();
+        all
+    }
 }
 
 /// The change of `--once`.
@@ -85,6 +102,8 @@ struct Summary {
     /// Not looked up if the life ended early.
     #[serde(skip_serializing_if = "Option::is_none")]
     leftovers: Option<Vec<String>>,
+    /// What remains as it would after `helm uninstall`.
+    kept: Vec<String>,
     seconds: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Value>,
@@ -166,8 +185,8 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let exit = if args.once {
         let cluster = session.cluster.clone();
         let life = async {
-            let changed = once(&mut session, &script, &mut ui).await?;
-            Ok((changed, leftovers(&cluster, &before).await?))
+            let sets = once(&mut session, &script, &mut ui).await?;
+            Ok((!script.change.settings.is_empty(), leftovers(&cluster, &before, &sets).await?))
         };
         let result = tokio::select! {
             result = life => result,
@@ -250,17 +269,18 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
     let mut script = if path.is_file() {
         let document = app::read_document(&path)?;
         // An empty file says nothing, as one that is not there.
-        let document = if document.is_null() { json!({}) } else { document };
+        let document = if document.is_null() || is_values_file(package, &document) { json!({}) } else { document };
         serde_json::from_value(document).map_err(|error| {
             Report::new("BadDevFile", error.to_string())
                 .at(path.display().to_string())
-                .hint("dev.yaml has settings, objects, and change with settings and objects")
+                .hint("dev.yaml has platform, settings, objects, and change with settings and objects")
         })?
     } else {
         Script::default()
     };
     if let Some(path) = settings {
-        script.settings = match app::read_argument(path)? {
+        let read = if bundle::chart::is_chart(package) { app::read_values } else { app::read_argument };
+        script.settings = match read(path)? {
             Value::Object(settings) => settings,
             Value::Null => Map::new(),
             _ => {
@@ -272,16 +292,33 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
     Ok(script)
 }
 
+/// Charts often have a values file for each environment, and one may be called `dev.yaml`.
+fn is_values_file(package: &Path, document: &Value) -> bool {
+    let is_ours = ["settings", "objects", "change", "platform"].iter().any(|key| document.get(key).is_some());
+    let is_values = !is_ours && bundle::chart::is_chart(package);
+    if is_values {
+        tracing::warn!(
+            "dev.yaml has no settings, objects, change or platform and is ignored; to use it as values, pass it with --settings"
+        );
+    }
+    is_values
+}
+
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     let source = bundle::platform::read_package(package)?;
-    let Some(file) = source.manifest_file() else {
-        return Err(Report::new("ManifestMissing", "there is no package.yaml")
+    if source.manifest_file().is_none() && !source.is_chart() {
+        return Err(Report::new("ManifestMissing", "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
-            .hint("give the folder of a package; a package begins with a package.yaml")
+            .hint("give the folder of a package or of a Helm chart, or a chart archive (.tgz)")
             .exit(Exit::NotFound));
-    };
-    let text = String::from_utf8_lossy(source.get(file).unwrap_or_default());
-    Manifest::parse(file, &text).map_err(|problems| Report::from(driver::failure_of(&problems)))
+    }
+    source.manifest().map_err(|problems| Report::from(driver::failure_of(&problems)))
+}
+
+/// On a development cluster a bare chart gets what it needs, unless the user gave a grant.
+pub(crate) fn auto_grant(package: &Path, grants: &Grants) -> Option<AutoGrant> {
+    let is_bare = || bundle::platform::read_package(package).is_ok_and(|it| it.is_bare_chart());
+    (*grants == Grants::AsAsked && is_bare()).then(|| AutoGrant::new(Purpose::BareChart))
 }
 
 /// For a command that cannot take a module by itself.
@@ -392,7 +429,7 @@ async fn start(
     // The cluster begins empty.
     runs.retire_all_but(&BTreeSet::from([id.to_string()]));
     let earlier = runs.of(&id.to_string()).iter().map(|record| record.id).max().unwrap_or(0);
-    let platform = Platform { kubernetes_version: parse_version(KUBERNETES_VERSION).ok(), ..Platform::default() };
+    let platform = LocalPlatform::of_package(&args.package, args.platform.as_deref(), KUBERNETES_VERSION)?.announce();
     let (platform, facts) = watch::channel(platform);
     let notices = Notices::default();
     let shown = forward(&notices);
@@ -414,7 +451,8 @@ async fn start(
         owner,
         platform: facts,
     });
-    let instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
+    let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
+    instance.auto_grant = auto_grant(&args.package, &instance.grants);
     let handle = driver::start(Arc::clone(&services), instance);
     let observer = tokio::spawn(observe::observe(cluster.clone(), id.clone(), manifest.name.clone(), handle.clone()));
     cluster
@@ -455,10 +493,11 @@ fn forward(notices: &Notices) -> mpsc::Receiver<Notice> {
     receiver
 }
 
-/// Install, change, delete.
-async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<bool, Report> {
+/// Install, change, delete. Returns the StatefulSets that existed meanwhile.
+async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec<Value>, Report> {
     let installed = |app: &App| app.is_idle() && app.status().summary.state == "Ready";
     wait(session, ui, "installing", installed).await?;
+    let mut sets = stateful_sets(&session.cluster).await?;
     let changes = !script.change.settings.is_empty() || !script.change.objects.is_empty();
     if changes {
         // Of a kept cluster the settings may be so already: then there is no newer generation to wait for.
@@ -475,10 +514,11 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<boo
             .await?;
     }
     run_schedules(session, ui).await?;
+    sets.extend(stateful_sets(&session.cluster).await?);
     ui.heading("deleting");
     session.cluster.delete_application(&session.id).await?;
     wait(session, ui, "deleting", App::is_finished).await?;
-    Ok(!script.change.settings.is_empty())
+    Ok(sets)
 }
 
 /// A short life sees few schedules: those that were not due yet are made due now, so that each hook has run.
@@ -565,43 +605,10 @@ async fn stay(session: &mut Session, ui: &mut Ui) -> Result<Exit, Report> {
     }
 }
 
-/// All objects of the cluster that somebody made, as words.
-async fn everything(cluster: &Cluster) -> Result<BTreeSet<String>, Report> {
-    Ok(listed(cluster).await?.iter().map(ToString::to_string).collect())
-}
-
-async fn listed(cluster: &Cluster) -> Result<Vec<ObjectRef>, Report> {
-    let all = cluster.list_everything().await?;
-    // Events tell of the past, and endpoints follow services by themselves.
-    Ok(all.into_iter().filter(|object| object.gvk.kind != "Event").collect())
-}
-
-/// What is there now and was not before, apart from what its resource policy keeps; the garbage collector gets its time.
-async fn leftovers(cluster: &Cluster, before: &BTreeSet<String>) -> Result<Vec<String>, Report> {
-    let deadline = Instant::now() + COLLECTION;
-    // Global hooks are never disabled.
-    let of_global = [ApplicationId::MODULE_PREFIX, ApplicationId::GLOBAL].concat();
-    loop {
-        let mut left = Vec::new();
-        for object in listed(cluster).await?.into_iter().filter(|object| !before.contains(&object.to_string())) {
-            let live = cluster.get(&object).await?;
-            if live.is_some_and(|live| {
-                !barbless_domain::release::is_kept(&live) && live["metadata"]["labels"][INSTANCE_LABEL] != of_global
-            }) {
-                left.push(object.to_string());
-            }
-        }
-        if left.is_empty() || Instant::now() > deadline {
-            return Ok(left);
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-}
-
 fn summarise(
     args: &Dev,
     session: &Session,
-    result: &Result<(bool, Vec<String>), Report>,
+    result: &Result<(bool, Leftovers), Report>,
     begun: Instant,
 ) -> Result<Exit, Report> {
     let records = session.runs();
@@ -610,7 +617,7 @@ fn summarise(
         .as_ref()
         .err()
         .map(|report| json!({"code": report.code, "message": report.message, "hint": report.hint}));
-    let leftovers = result.as_ref().ok().map(|(_, leftovers)| leftovers.clone());
+    let leftovers = result.as_ref().ok().map(|(_, leftovers)| leftovers.unexpected.clone());
     let ok = leftovers.as_ref().is_some_and(Vec::is_empty);
     let summary = Summary {
         ok,
@@ -627,10 +634,11 @@ fn summarise(
         objects: session.handle.objects(),
         changed_setting: result.as_ref().ok().map(|(changed, _)| *changed),
         leftovers,
+        kept: result.as_ref().map(|(_, leftovers)| leftovers.kept.clone()).unwrap_or_default(),
         seconds: (begun.elapsed().as_secs_f64() * 1000.0).round() / 1000.0,
         error,
     };
-    conclude(args.output, &summary, &table(&summary), result.as_ref().map(|(_, leftovers)| leftovers))
+    conclude(args.output, &summary, &table(&summary), result.as_ref().map(|(_, leftovers)| &leftovers.unexpected))
 }
 
 /// Prints the summary of `--once`, and says how the program ends.
@@ -681,6 +689,9 @@ fn table(summary: &Summary) -> String {
             Some(left) => left.join(", "),
         },
     );
+    if !summary.kept.is_empty() {
+        row("kept", summary.kept.join("\n"));
+    }
     row("seconds", format!("{:.2}", summary.seconds));
     format!("{table}\n")
 }

@@ -15,7 +15,6 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
 use barbless_domain::request::FIELD_CONFLICTS;
-use barbless_domain::requirement::Platform;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 use tokio::sync::{broadcast, watch};
@@ -24,12 +23,12 @@ use crate::app;
 use crate::cli::{Output, Plan as Args};
 use crate::dev;
 use crate::driver::instance::{Bundles, Grants};
+use crate::driver::permissions::AutoGrant;
 use crate::driver::rehearsal::{Fate, Planned, Rehearsal, RehearsedRun, rehearse};
 use crate::driver::{self, Instance, Seed, Services};
-use crate::metrics::Metrics;
-use crate::notice::{Notice, Notices};
+use crate::local_platform::LocalPlatform;
+use crate::notice::Notice;
 use crate::report::{Exit, Report};
-use crate::runs::RunLog;
 use crate::ui::Ui;
 
 mod against;
@@ -152,7 +151,8 @@ async fn made(args: &Args) -> Result<Document, Report> {
         now: args.now.unwrap_or_else(driver::now),
         cluster: ground.words.clone(),
     };
-    let document = foresee(ground.client.clone(), sandbox, &wish).await;
+    let auto_grant = dev::auto_grant(&args.package, &wish.grants).filter(|_| ground.is_temporary());
+    let document = foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, Some(args)).await;
     ground.close().await;
     document
 }
@@ -163,22 +163,25 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// If the package or its settings are bad, or the API server does not answer. What goes wrong once hooks have run is a
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Result<Document, Report> {
+    foresee_with(client, sandbox, wish, None, None).await
+}
+
+async fn foresee_with(
+    client: kube::Client,
+    sandbox: Sandbox,
+    wish: &Wish,
+    auto_grant: Option<AutoGrant>,
+    args: Option<&Args>,
+) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
-    let kubernetes_version = Platform::parse_server_version(&cluster.version().await?).ok();
-    let (_platform, facts) = watch::channel(Platform { kubernetes_version, ..Platform::default() });
-    let notices = Notices::default();
-    let mut told = notices.subscribe();
-    let services = Arc::new(Services {
-        library: crate::driver::Library::default(),
-        health: crate::health::Assessor::default(),
-        cluster: cluster.clone(),
-        sandbox,
-        runs: RunLog::in_memory(),
-        notices,
-        metrics: Metrics::default(),
-        owner: format!("plan-{}-{}", std::process::id(), driver::now().0),
-        platform: facts,
-    });
+    let kube_version = cluster.version().await?;
+    let local = match args {
+        Some(args) => LocalPlatform::of_package(&args.package, args.platform.as_deref(), &kube_version)?,
+        None => LocalPlatform::complete(None, &[], &kube_version),
+    };
+    let (_platform, facts) = watch::channel(local.platform);
+    let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
+    let mut told = services.notices.subscribe();
     let desired = Desired {
         generation: 1,
         version: wish.version.clone(),
@@ -189,6 +192,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
         ..Desired::default()
     };
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
+    instance.auto_grant = auto_grant;
     instance.skip_helm_hooks = wish.skip_helm_hooks;
     // The same plan for the same input; the release itself will have a seed that nobody knows.
     instance.known_seed = Some(Seed::of(&instance.id));
@@ -203,7 +207,7 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Res
         Some(planned) => cluster.foresee_release(&planned.plan, &wish.rules, wish.take_over).await?,
         None => Vec::new(),
     };
-    let mut warnings = Vec::new();
+    let mut warnings = local.notes;
     loop {
         match told.try_recv() {
             Ok((_, Notice::Progress { text })) => warnings.push(text),

@@ -144,7 +144,7 @@ fn component(args: &Replay, archive: &Archive, record: &RunRecord) -> Result<(Ve
 }
 
 fn component_in(package: &Path, digest: &str) -> Result<Option<Vec<u8>>, Report> {
-    let source = bundle::read(package)?;
+    let source = bundle::read_application(package)?;
     let found = source
         .iter()
         .filter(|(path, _)| path.starts_with("hooks/"))

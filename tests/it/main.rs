@@ -5,7 +5,10 @@
 
 mod architecture;
 mod bad_packages;
+mod charts;
 mod cli;
+mod compat;
+mod deckhouse;
 mod fixtures;
 mod health;
 mod hooks;

@@ -261,7 +261,9 @@ impl Cluster {
         };
         for object in objects {
             let Ok(target) = ObjectRef::of(&object) else { continue };
-            if metadata(&object, "deletionTimestamp").is_some() {
+            if metadata(&object, "deletionTimestamp").is_some()
+                || barbless_domain::grant::other_owner(application, &object).is_some()
+            {
                 continue;
             }
             if is_protected(&object) {

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::grant::{Grant, Interface, Permission, matches_glob};
+use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::dns_label;
 use crate::package::Problem;
 use crate::package::document::{Document, join};
@@ -33,6 +33,8 @@ pub struct Configuration {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trust {
     as_requested: bool,
+    /// Whether `as_requested` covers other namespaces, as it does for modules.
+    across_namespaces: bool,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
@@ -45,7 +47,8 @@ impl Trust {
     #[must_use]
     pub fn grant(&self, requested: &[Permission]) -> Grant {
         let requested = if self.as_requested { requested } else { &[] };
-        let mut grant = Grant::with([requested, &self.permissions].concat());
+        let mut grant = Grant::with(needs::as_requested(requested, self.across_namespaces));
+        grant.permissions.extend_from_slice(&self.permissions);
         if let Some(interfaces) = &self.interfaces {
             grant.interfaces.retain(|it| *it == Interface::PatchCollector || interfaces.contains(it));
         }
@@ -145,12 +148,18 @@ impl Configuration {
     }
 
     fn first(&self, matches: impl Fn(&&Rule) -> bool) -> Trust {
-        let Some(Rule { as_requested, permissions, interfaces, service_account, .. }) =
+        let Some(Rule { as_requested, permissions, interfaces, service_account, modules, .. }) =
             self.grants.iter().find(matches).cloned()
         else {
             return Trust::default();
         };
-        Trust { as_requested, permissions, interfaces, service_account }
+        Trust {
+            as_requested,
+            across_namespaces: as_requested && !modules.is_empty(),
+            permissions,
+            interfaces,
+            service_account,
+        }
     }
 }
 

@@ -30,6 +30,7 @@ use crate::limits;
 use crate::operation::{Action, Operation};
 
 mod kinds;
+pub mod needs;
 mod object;
 mod patch;
 mod reach;
@@ -38,7 +39,7 @@ mod tests;
 mod webhook;
 
 pub(crate) use kinds::{is_host_kind, is_host_plural};
-pub use object::{allows_object, check_result};
+pub use object::{allows_object, check_result, other_owner};
 pub(crate) use object::{has_host_label, passes_for_record};
 pub use patch::check_patch;
 pub use reach::sees;
@@ -169,8 +170,8 @@ pub struct Permission {
     /// Names, with `*` for any text; absent allows all names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub names: Option<Vec<String>>,
-    /// Namespaces, with `*` for any text; absent for the one that modules share. An application gets nothing by a line that
-    /// does not match its own, and never another.
+    /// Namespaces, with `*` for any text; absent for the application's own, or the one that modules share. Only the
+    /// templates of an application reach another namespace, and only one that is listed by its exact name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespaces: Option<Vec<String>>,
     /// Cluster-scoped kinds too. Without it only objects in namespaces are meant.
@@ -359,25 +360,38 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
             wanted.find(|it| !it.is_in(grant)).map_or(Decision::Allow, |it| it.not_granted(grant, &what))
         }
         Request::Read { gvk, namespace, name, scope } => {
-            let what = match name {
-                Some(name) => format!("read of {gvk} {name:?}"),
-                None => format!("list of {gvk}"),
-            };
-            let names: Vec<String> = name.map(str::to_owned).into_iter().collect();
-            let namespaced = scope == Scope::Namespaced;
-            let namespaces = Vec::from_iter((namespaced && !namespace.is_empty()).then(|| namespace.to_owned()));
-            let request = Request::Watch { gvk, names: &names, namespaces: &namespaces, scope };
-            if namespaced && !application.is_module() && namespace != application.namespace() {
-                let own = application.namespace();
-                let why = format!("templates see only their namespace '{own}'");
-                return deny("ForeignNamespace", &what, why, "look up objects of the namespace of the application");
-            }
-            match allows(application, grant, request) {
-                Decision::Deny(denial) => Decision::Deny(Denial { what, ..denial }),
-                Decision::Allow => Decision::Allow,
-            }
+            let place = Place::of_request(gvk, scope, namespace);
+            allows_read(grant, &Wanted { application, verb: Verb::Watch, gvk, name, place })
         }
         Request::Operate { operation, scope } => allows_operation(application, grant, operation, scope),
+    }
+}
+
+/// Unlike hooks, templates can be granted CRDs and named other namespaces.
+fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
+    let Wanted { application, gvk, name, place, .. } = *wanted;
+    let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
+    if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(name?)) {
+        return deny("BadBinding", &what, why, "write apiVersion, kind and name as the API server does");
+    }
+    if let Some(why) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
+        return deny("HostObject", &what, why, "templates cannot read the objects of the host itself");
+    }
+    if wanted.is_in(grant) {
+        return Decision::Allow;
+    }
+    match (place, wanted.not_granted(grant, &what)) {
+        (Place::AllNamespaces, _) if !application.is_module() => {
+            let why = "an application cannot read all namespaces";
+            deny("ForeignNamespace", &what, why, "name the namespace, for example .Release.Namespace")
+        }
+        (Place::Namespace(other), Decision::Deny(denial)) if !application.may_enter(other) => {
+            match application.is_module() {
+                true => out_of_reach(application, &what, other),
+                false => Decision::Deny(Denial { reason: "ForeignNamespace".to_owned(), ..denial }),
+            }
+        }
+        (_, denied) => denied,
     }
 }
 
@@ -500,14 +514,7 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
             "leave the subresource out",
         );
     }
-    let verbs: &[Verb] = match operation.action {
-        Action::Create { .. } | Action::CreateIfNotExists { .. } => &[Verb::Create],
-        Action::CreateOrUpdate { .. } => &[Verb::Create, Verb::Patch],
-        Action::Apply { .. } => &[Verb::Apply],
-        Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } => &[Verb::Patch],
-        Action::Delete { .. } => &[Verb::Delete],
-    };
-    for &verb in verbs {
+    for &verb in verbs_of(&operation.action) {
         let wanted = Wanted { application, verb, gvk: &target.gvk, name: Some(&target.name), place };
         if !wanted.is_in(grant) {
             return wanted.not_granted(grant, operation);
@@ -524,6 +531,16 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         },
         Action::JsonPatch { .. } | Action::JqPatch { .. } => check_patch(operation),
         Action::Delete { .. } => Decision::Allow,
+    }
+}
+
+fn verbs_of(action: &Action) -> &'static [Verb] {
+    match action {
+        Action::Create { .. } | Action::CreateIfNotExists { .. } => &[Verb::Create],
+        Action::CreateOrUpdate { .. } => &[Verb::Create, Verb::Patch],
+        Action::Apply { .. } => &[Verb::Apply],
+        Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } => &[Verb::Patch],
+        Action::Delete { .. } => &[Verb::Delete],
     }
 }
 

@@ -104,7 +104,7 @@ impl ApplicationId {
         if self.module { format!("{}{}", Self::MODULE_PREFIX, self.name) } else { self.name.clone() }
     }
 
-    /// Whether a grant can let it into a namespace: an application never leaves its own.
+    /// Whether a grant can let its hooks into a namespace: those of an application never leave its own.
     #[must_use]
     pub fn may_enter(&self, namespace: &str) -> bool {
         namespace == self.namespace || (self.module && dns_label("namespace", namespace).is_ok())

@@ -11,6 +11,8 @@
 //! A module also has `/global`. It lies over all layers and is none of them: no schema of the module sees it, no hook
 //! changes it, and it is not among the changes that are stored.
 
+mod helm;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,7 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
+pub use self::helm::{helm_overrides, without_hook_keys};
 use crate::module::values_key;
 use crate::package::document::{join, segments};
 use crate::package::{Package, PackageType, Problem, hex, kind};
@@ -202,6 +205,10 @@ pub fn compute(
     let settings = effective_settings(package, settings, previous.map(|previous| &*previous.settings))?;
     let mut values = base(package, &settings)?;
     patches.apply(&mut values);
+    if package.uses_helm_values() {
+        // The user may have set a value since a hook did.
+        helm::apply_settings(&mut values, &settings);
+    }
     let old = previous.map(|previous| &*previous.values);
     let old_own = old.filter(|_| is_module(package)).map(without_global);
     check(package, &values, old_own.as_ref().or(old), values_bytes)?;
@@ -227,6 +234,7 @@ pub fn effective_settings(
     let Some(schema) = &package.settings_schema else {
         return match settings.as_object().and_then(|settings| settings.keys().next()) {
             None => Ok(settings),
+            Some(_) if package.uses_helm_values() => Ok(settings),
             Some(_) => Err(vec![
                 Problem::new("SettingsWithoutSchema", SETTINGS, "", "the package has no schema of settings")
                     .hint("remove the settings, or add openapi/settings.yaml to the package"),
@@ -244,8 +252,12 @@ pub fn effective_settings(
 /// All layers but the changes by hooks.
 fn base(package: &Package, settings: &Value) -> Result<Value, Vec<Problem>> {
     let mut values = static_values(package);
-    merge(&mut values, settings);
-    if let Some(schema) = &package.values_schema {
+    match package.uses_helm_values() {
+        true => helm::apply_settings(&mut values, settings),
+        false => merge(&mut values, settings),
+    }
+    // A schema of values includes that of the settings, whose defaults also go into objects of `values.yaml`.
+    if let Some(schema) = package.values_schema.as_ref().or(package.settings_schema.as_ref()) {
         schema.fill_defaults(VALUES, &mut values)?;
     }
     Ok(values)
@@ -344,6 +356,8 @@ pub struct Values {
     own: Computed,
     /// With it, for a module.
     whole: Option<Computed>,
+    /// Caches [`Package::uses_helm_values`].
+    of_chart: bool,
     values_bytes: u64,
 }
 
@@ -369,7 +383,7 @@ impl Values {
         values_bytes: u64,
     ) -> Result<Self, Vec<Problem>> {
         let own = compute(&package, &settings, &patches, previous, values_bytes)?;
-        Ok(Self { package, settings, patches, own, whole: None, values_bytes })
+        Ok(Self { of_chart: package.uses_helm_values(), package, settings, patches, own, whole: None, values_bytes })
     }
 
     /// The values of a package with what hooks set before: of an earlier process, or of an earlier version. That it was
@@ -512,6 +526,7 @@ impl Values {
             patches,
             own,
             whole: None,
+            of_chart: self.of_chart,
             values_bytes: self.values_bytes,
         }))
     }
@@ -532,7 +547,9 @@ impl Values {
                 .hint("set the value in a global hook, whose own values are the global ones: leave /global out of the pointer"));
         }
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
-        if declared || self.own.settings.get(root).is_some() {
+        let is_set =
+            self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, &path));
+        if declared || is_set {
             let message = format!("'{root}' is a setting of the user, which a hook cannot change");
             return Some(at("SettingOverridden", message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \

@@ -28,7 +28,7 @@ pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
             let absolute = |path: &Path| std::path::absolute(path).unwrap_or_default();
             if let Ok(inner) = absolute(&args.output).strip_prefix(absolute(&args.package))
                 && !inner.starts_with("target")
-                && !inner.to_string_lossy().starts_with('.')
+                && (bundle.files.is_chart() || !inner.to_string_lossy().starts_with('.'))
             {
                 return Err(usage("the output is inside the package").hint("write to target/, or beside the package"));
             }
@@ -105,7 +105,11 @@ async fn built(folder: &Path) -> Result<Bundle, Report> {
     if build::has_sources(folder) {
         build::build_package(folder, &build::Options::default()).map_err(|error| crate::dev::build_report(&error))?;
     }
-    let bundle = checked(Image::of(&bundle::without_ignored(&bundle::read(folder)?)?)?, None).await;
+    let source = match bundle::chart::is_chart(folder) {
+        true => bundle::chart::read(folder)?,
+        false => bundle::without_ignored(&bundle::read(folder)?)?,
+    };
+    let bundle = checked(Image::of(&source)?, None).await;
     bundle.map_err(|failure| Report::from(failure).at(folder.display().to_string()))
 }
 
@@ -114,6 +118,9 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
     let files = image.clone().unpack().await?;
     expected.map_or(Ok(()), |id| metadata::confirm(id, &files))?;
     let package = Package::load(files.clone()).map_err(|problems| failure_of(&problems))?;
+    for ignored in barbless_domain::deckhouse::ignored::conditions(&package) {
+        tracing::warn!("{}", ignored.message);
+    }
     metadata::describe(&package, files.get(metadata::CHANGELOG))?;
     Ok(Bundle {
         id: VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?,

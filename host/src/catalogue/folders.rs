@@ -1,4 +1,5 @@
 //! The repository `local`: packages at `DIR`, `DIR/NAME` or `DIR/NAME/VERSION`, and OCI layouts at `DIR` or `DIR/ANY`.
+//! A chart archive is `DIR` itself, `DIR/NAME-VERSION.tgz` or `DIR/NAME/ANY.tgz`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,16 +10,19 @@ use std::path::{Path, PathBuf};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
 use barbless_domain::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
+use barbless_domain::package::chart::{CHART, package_name};
 use barbless_domain::package::{MANIFEST, Manifest, PackageSource};
+use barbless_domain::requirement::parse_version;
 
 use super::blocking;
 use super::image::{DOCUMENT_BYTES, Image, Part};
 use super::layout::{Layout, read_file};
-use crate::bundle;
+use crate::bundle::{self, chart, chart_files};
 
 /// Where a version is on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Place {
+    /// Or a chart archive.
     Folder(PathBuf),
     /// With the digest of its manifest.
     Layout(Layout, String),
@@ -32,17 +36,24 @@ impl Place {
             Self::Folder(folder) => folder,
         };
         let mut hasher = DefaultHasher::new();
-        let walked = bundle::walk(folder, "", |path, _| {
+        let mut visit = |path: &Path, _: &str| {
             (path, path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))).hash(&mut hasher);
             Ok(())
-        });
+        };
+        let walked = if chart::is_archive(folder) {
+            visit(folder, "")
+        } else if chart::is_chart(folder) {
+            chart_files::walk(folder, chart_files::Selection::Package, visit)
+        } else {
+            bundle::walk(folder, "", visit)
+        };
         walked.is_ok().hash(&mut hasher);
         hasher.finish().to_string()
     }
 
     pub(super) async fn read(self) -> Result<PackageSource, Failure> {
         match self {
-            Self::Folder(folder) => blocking(move || Ok(bundle::read(&folder)?)).await,
+            Self::Folder(folder) => blocking(move || Ok(bundle::read_application(&folder)?)).await,
             Self::Layout(layout, digest) => Image::read(&layout, "", Part::Manifest(&digest)).await?.0.unpack().await,
         }
     }
@@ -65,7 +76,8 @@ impl Listing {
                 continue;
             }
             for child in listing.children(folder, PACKAGES_PER_REPOSITORY) {
-                let Some(name) = child.file_name().and_then(|it| it.to_str()) else { continue };
+                let Some(name) = name_of(&child) else { continue };
+                let name = name.as_str();
                 if listing.layout(&child)
                     || only.is_some_and(|only| only != name)
                     || listing.package(&child, Some(name))
@@ -112,22 +124,30 @@ impl Listing {
     /// Takes a folder if it is a package, and says whether it is. Grants go by name, so a package cannot take that of
     /// another folder.
     fn package(&mut self, folder: &Path, name: Option<&str>) -> bool {
-        let path = folder.join(MANIFEST);
+        let is_chart = chart::is_chart(folder);
+        let path = if is_chart { folder.to_owned() } else { folder.join(MANIFEST) };
         if !path.exists() {
             return false;
         }
         let shown = path.display().to_string();
-        let found = read_file(&path, DOCUMENT_BYTES).map_err(|failure| failure.message).and_then(|bytes| {
-            metadata::declared(LOCAL, Some(&bytes)).ok_or_else(|| {
-                let problems = Manifest::parse(&shown, &String::from_utf8_lossy(&bytes)).err().unwrap_or_default();
-                problems.first().map_or_else(|| shown.clone(), ToString::to_string)
+        let found = if is_chart {
+            chart_id(folder)
+        } else {
+            read_file(&path, DOCUMENT_BYTES).map_err(|failure| failure.message).and_then(|bytes| {
+                metadata::declared(LOCAL, Some(&bytes)).ok_or_else(|| {
+                    let problems =
+                        Manifest::parse(&shown, &barbless_yaml::decode_lossy(&bytes)).err().unwrap_or_default();
+                    problems.first().map_or_else(|| shown.clone(), ToString::to_string)
+                })
             })
-        });
+        };
         match found {
             Ok(id) if name.is_none_or(|name| name == id.package()) => {
                 self.versions.entry(id).or_insert_with(|| Place::Folder(folder.to_owned()));
             }
-            Ok(id) => self.unreadable.push(format!("{shown}: the name '{}' is not that of its folder", id.package())),
+            Ok(id) => {
+                self.unreadable.push(format!("{shown}: the name '{}' is not that of its folder or file", id.package()))
+            }
             Err(why) => self.unreadable.push(why),
         }
         true
@@ -138,11 +158,33 @@ impl Listing {
             fs::read_dir(folder).map_err(|error| self.unreadable.push(format!("{}: {error}", folder.display())));
         let visible =
             entries.into_iter().flatten().flatten().filter(|it| !bundle::is_hidden(&it.file_name().to_string_lossy()));
-        let mut children: Vec<_> = visible.map(|it| it.path()).filter(|it| it.is_dir()).take(most + 1).collect();
+        let mut children: Vec<_> =
+            visible.map(|it| it.path()).filter(|it| it.is_dir() || chart::is_archive(it)).take(most + 1).collect();
         if children.len() > most {
             self.unreadable.push(format!("{}: folders beyond the first {most}", folder.display()));
         }
         children.sort();
         children
     }
+}
+
+/// The package that a folder or archive may hold. `helm package` names an archive `NAME-VERSION.tgz`.
+fn name_of(path: &Path) -> Option<String> {
+    let name = path.file_name()?.to_str()?;
+    if path.is_dir() {
+        return Some(if path.join(CHART).is_file() { package_name(name) } else { name.to_owned() });
+    }
+    let stem = name.trim_end_matches(".tgz").trim_end_matches(".tar.gz");
+    // A name may have a number between hyphens, but a version has a dot before its first hyphen.
+    let is_version = |it: &str| it.split('-').next().is_some_and(|it| it.contains('.') && parse_version(it).is_ok());
+    let end = stem.match_indices('-').map(|(at, _)| at).find(|at| is_version(&stem[at + 1..]));
+    Some(package_name(&stem[..end.unwrap_or(stem.len())]))
+}
+
+fn chart_id(path: &Path) -> Result<VersionId, String> {
+    let id = || {
+        let manifest = chart::metadata(path)?.manifest().map_err(|problems| crate::driver::failure_of(&problems))?;
+        VersionId::new(Some(LOCAL), &manifest.name, &manifest.version.to_string())
+    };
+    id().map_err(|failure| format!("{}: {}", path.display(), failure.message))
 }

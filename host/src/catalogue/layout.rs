@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::event::Failure;
 use barbless_domain::package::MANIFEST;
+use barbless_domain::package::chart::CHART;
 use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_REF_NAME as REF_NAME;
 use serde_json::{Value, json};
 
@@ -25,7 +26,8 @@ pub(super) struct Layout(pub(super) PathBuf);
 impl Layout {
     /// The layout in a folder, if it is one. A package never is: it could ship one and take the name and grant of another.
     pub(super) fn at(folder: &Path) -> Option<Self> {
-        (folder.join(MARKER).is_file() && !folder.join(MANIFEST).exists()).then(|| Self(folder.to_owned()))
+        (folder.join(MARKER).is_file() && ![MANIFEST, CHART].iter().any(|it| folder.join(it).exists()))
+            .then(|| Self(folder.to_owned()))
     }
 
     /// Its bundles with their digests.

@@ -3,6 +3,7 @@
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::catalogue::metadata::CHANGELOG;
 use barbless_domain::event::Failure;
+use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{MANIFEST, PackageSource};
 use oci_client::client::{Certificate, CertificateEncoding, ClientConfig, ClientProtocol};
 use oci_client::secrets::RegistryAuth;
@@ -41,13 +42,17 @@ pub(super) async fn push(
         let there = or_none(registry.read(package, Part::Tag(&tag)).await)?;
         if !there.is_empty() && there != image.manifest {
             return Err(Failure::new("VersionExists", format!("the registry has {package}:{tag} with other content"))
-                .hint("raise the version in package.yaml; --force moves the tag, but clusters keep what they have scanned"));
+                .hint(
+                    "raise the version of the package; --force moves the tag, but clusters keep what they have scanned",
+                ));
         }
     }
     let version = serde_json::json!({"version": format!("v{}", id.version())});
     let mut release = PackageSource::new().with(VERSION_FILE, &version.to_string());
-    for (path, bytes) in files.iter().filter(|(path, _)| [MANIFEST, CHANGELOG].contains(path)) {
-        release = release.with(path, &String::from_utf8_lossy(bytes));
+    for (path, bytes) in
+        files.iter().filter(|(path, _)| [MANIFEST, CHANGELOG].contains(path) || (*path == CHART && files.is_chart()))
+    {
+        release = release.with(path, &barbless_yaml::decode_lossy(bytes));
     }
     let (release, marker, releases) = (Image::of(&release)?, Image::of(&PackageSource::new())?, release_path(package));
     let mut images = vec![(package, tag.as_str(), image), (&releases, &tag, &release)];

@@ -33,7 +33,7 @@ pub struct Operator {
     /// hook may touch the cluster.
     #[arg(long, env = "BARBLESS_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// A folder of packages, for Applications that name no repository; may be given several times.
+    /// A folder of packages or Helm charts, or one of them, for Applications that name no repository; may be given several times.
     #[arg(long, env = "BARBLESS_PACKAGES", value_name = "DIR")]
     pub packages: Vec<PathBuf>,
     /// A folder with `modules/` and `global-hooks/`: the platform. Releases of modules that it no longer has are removed.

@@ -2,29 +2,49 @@
 //!
 //! Rendering is no `async` work: it runs on a thread of its own, on which a question to the API server may block.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
+use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_template::Lookup;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
+use super::Context;
+
 /// The cluster as templates of one application see it.
 pub(crate) struct ClusterLookup {
     cluster: Cluster,
     application: ApplicationId,
     grant: Grant,
+    grants_on_demand: bool,
+    missing: RefCell<Vec<MissingPermission>>,
     runtime: Handle,
     until: Instant,
 }
 
 impl ClusterLookup {
     /// For one rendering, which must end in time; to be made where a runtime is.
-    pub(crate) fn new(cluster: Cluster, application: ApplicationId, grant: Grant, time: Duration) -> Self {
-        Self { cluster, application, grant, runtime: Handle::current(), until: Instant::now() + time }
+    pub(super) fn new(context: &Context, grant: Grant, time: Duration) -> Self {
+        Self {
+            cluster: context.services.cluster.clone(),
+            application: context.instance.id.clone(),
+            grant,
+            grants_on_demand: context.instance.auto_grant.is_some(),
+            missing: RefCell::default(),
+            runtime: Handle::current(),
+            until: Instant::now() + time,
+        }
+    }
+
+    /// The permissions that reads lacked. Such a read finds nothing, so that the render goes on and one denial can list
+    /// them all. The render must not be used unless [`super::permissions::require`] accepts these.
+    pub(super) fn into_missing(self) -> Vec<MissingPermission> {
+        self.missing.into_inner()
     }
 
     async fn read(&self, gvk: &Gvk, namespace: &str, name: &str) -> Result<Value, String> {
@@ -43,10 +63,17 @@ impl ClusterLookup {
         let namespace = if resource.scope == Scope::Cluster { "" } else { namespace };
         let wanted = (!name.is_empty()).then_some(name);
         let request = Request::Read { gvk, namespace, name: wanted, scope: resource.scope };
-        grant::allows(&self.application, &self.grant, request)
+        let missing = MissingPermission::of_request(&self.application, &self.grant, request, "lookup");
+        let grant = self.grant.extended(&missing);
+        grant::allows(&self.application, &grant, request)
             .into_result()
             .map_err(|denial| format!("{denial}; {}", denial.hint))?;
-        let sees = |object: &Value| grant::sees(&self.application, &self.grant, gvk, object);
+        let is_denied = !missing.is_empty() && !self.grants_on_demand;
+        self.missing.borrow_mut().extend(missing);
+        if is_denied {
+            return Ok(json!({}));
+        }
+        let sees = |object: &Value| grant::sees(&self.application, &grant, gvk, object);
         let Some(name) = wanted else {
             let space = (!namespace.is_empty()).then_some(namespace);
             let mut items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;

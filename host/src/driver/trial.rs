@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use barbless_domain::event::Failure;
-use barbless_domain::grant::{self, Request, Scope};
+use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::Gvk;
 use barbless_domain::operation::Operation;
@@ -142,9 +142,7 @@ impl Trial {
             return hooks::check(&self.context, &self.package, operation).await;
         }
         let id = &self.context.instance.id;
-        grant::allows(id, &self.package.grant, Request::Operate { operation, scope: Scope::Namespaced })
-            .into_result()
-            .map_err(hooks::denied)?;
+        super::permissions::check_operation(&self.context, &self.package.grant, operation, Scope::Namespaced)?;
         Ok(hooks::in_namespace(operation.clone(), id.namespace()))
     }
 }

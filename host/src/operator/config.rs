@@ -57,7 +57,9 @@ impl Config {
     /// # Errors
     /// If a folder of packages is not there, or a module or a health check cannot be loaded.
     pub fn new(args: &cli::Operator, default_namespace: &str) -> Result<Self, Report> {
-        if let Some(folder) = args.packages.iter().find(|folder| !folder.is_dir()) {
+        if let Some(folder) =
+            args.packages.iter().find(|folder| !folder.is_dir() && !crate::bundle::chart::is_archive(folder))
+        {
             return Err(Report::new("PackageNotFound", "there is no such folder")
                 .at(folder.display().to_string())
                 .hint("give --packages a folder of packages")

@@ -33,6 +33,11 @@ pub(super) struct Ground {
 }
 
 impl Ground {
+    /// Whether the cluster exists for this plan only.
+    pub(super) fn is_temporary(&self) -> bool {
+        self.devcluster.is_some()
+    }
+
     /// Ends what was started for the plan.
     pub(super) async fn close(self) {
         if let Some(devcluster) = self.devcluster {

@@ -114,7 +114,7 @@ pub fn load(source: &PackageSource) -> (BTreeMap<String, Configuration>, Vec<Pro
             continue;
         };
         let Some(text) = source.text(path) else { continue };
-        match text.map_err(|problem| vec![problem]).and_then(|text| Configuration::parse(path, text)) {
+        match text.map_err(|problem| vec![problem]).and_then(|text| Configuration::parse(path, &text)) {
             Ok(configuration) => {
                 configurations.insert(hook.to_owned(), configuration);
             }

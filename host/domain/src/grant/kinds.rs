@@ -2,6 +2,8 @@
 
 use crate::identity::{ApplicationId, Gvk};
 
+pub(super) const CRD_GROUP: &str = "apiextensions.k8s.io";
+
 /// Why the reference to a kind is none that the API server would have written. Such a reference could slip past rules
 /// that compare groups, for example a version `coordination.k8s.io/v1` in the core group.
 pub(super) fn malformed(gvk: &Gvk) -> Option<&'static str> {

@@ -4,9 +4,10 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::object::is_record;
-use super::{Decision, Grant, Permission, Verb, deny, has_host_label, kinds, matches_glob};
-use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use super::needs::flow_mapping;
+use super::object::{is_in_other_namespace, is_record};
+use super::{Decision, Grant, Permission, Scope, Verb, deny, has_host_label, kinds, matches_glob};
+use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
 
 /// Where objects are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +20,15 @@ pub(super) enum Place<'a> {
 impl<'a> Place<'a> {
     fn of(namespace: &'a str) -> Self {
         if namespace.is_empty() { Self::Cluster } else { Self::Namespace(namespace) }
+    }
+
+    /// An empty namespace means all of them.
+    pub(super) fn of_request(gvk: &Gvk, scope: Scope, namespace: &'a str) -> Self {
+        match namespace {
+            _ if scope == Scope::Cluster || kinds::is_cluster_scoped(gvk) => Self::Cluster,
+            "" => Self::AllNamespaces,
+            named => Self::Namespace(named),
+        }
     }
 }
 
@@ -47,7 +57,8 @@ impl<'a> Wanted<'a> {
     }
 
     pub(super) fn has_kind(&self, line: &Permission) -> bool {
-        let wildcard = !kinds::gives_rights(self.gvk);
+        let reads_crds = self.verb == Verb::Watch && self.gvk.group == kinds::CRD_GROUP;
+        let wildcard = !kinds::gives_rights(self.gvk) && !reads_crds;
         let listed =
             |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
         line.verbs.contains(&self.verb)
@@ -60,7 +71,10 @@ impl<'a> Wanted<'a> {
         match self.place {
             Place::Cluster => line.cluster,
             Place::AllNamespaces => self.application.is_module() && patterns.any(|it| it == "*"),
-            Place::Namespace(name) if !self.application.may_enter(name) => false,
+            // No wildcard takes an application out of its namespace.
+            Place::Namespace(name) if !self.application.may_enter(name) => {
+                dns_label("namespace", name).is_ok() && patterns.any(|it| it == name)
+            }
             Place::Namespace(name) if line.namespaces.is_none() => name == self.application.namespace(),
             // A Pod there could run as the operator, and its Secrets are there.
             Place::Namespace(name) if grant.operator_namespace.as_deref() == Some(name) => {
@@ -90,25 +104,38 @@ impl<'a> Wanted<'a> {
             && [Some(self.application.namespace()), grant.operator_namespace.as_deref()].contains(&self.name)
     }
 
+    /// The permission that covers it, for all names where a wildcard counts.
+    pub(super) fn permission(&self, grant: &Grant) -> Permission {
+        let namespace = match self.place {
+            Place::Namespace(other) if other != self.application.namespace() => Some(other),
+            Place::AllNamespaces => Some("*"),
+            Place::Namespace(_) | Place::Cluster => None,
+        };
+        Permission {
+            api_groups: vec![self.gvk.group.clone()],
+            kinds: vec![self.gvk.kind.clone()],
+            verbs: vec![self.verb],
+            names: self.name.filter(|_| self.is_host_namespace(grant)).map(|it| vec![it.to_owned()]),
+            namespaces: namespace.map(|it| vec![it.to_owned()]),
+            cluster: self.place == Place::Cluster,
+        }
+    }
+
     /// The denial, with the permission that is missing.
     pub(super) fn not_granted(&self, grant: &Grant, what: &impl fmt::Display) -> Decision {
-        let (verb, kind, name) = (self.verb.as_str(), &self.gvk.kind, self.name.unwrap_or("*"));
-        let group = if self.gvk.group.is_empty() { "\"\"" } else { &self.gvk.group };
-        let (place, more) = match self.place {
-            Place::Cluster if self.is_host_namespace(grant) => {
-                (String::new(), format!(", names: [{name}], cluster: true"))
-            }
-            Place::Cluster => (String::new(), ", cluster: true".to_owned()),
-            Place::Namespace(own) if own == self.application.namespace() => (String::new(), String::new()),
-            Place::Namespace(other) => (format!(" in namespace '{other}'"), format!(", namespaces: [{other}]")),
-            Place::AllNamespaces => (" in all namespaces".to_owned(), ", namespaces: [\"*\"]".to_owned()),
-        };
-        deny(
-            "NotGranted",
-            what,
-            format!("'{verb}' on {kind} {name:?}{place} is not granted"),
-            format!("add to permissions and grant: {{apiGroups: [{group}], kinds: [{kind}], verbs: [{verb}]{more}}}"),
-        )
+        let hint = format!("add to permissions and grant: {}", flow_mapping(&self.permission(grant)));
+        deny("NotGranted", what, format!("{self} is not granted"), hint)
+    }
+}
+
+impl fmt::Display for Wanted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "'{}' on {} {:?}", self.verb.as_str(), self.gvk.kind, self.name.unwrap_or("*"))?;
+        match self.place {
+            Place::Namespace(other) if other != self.application.namespace() => write!(f, " in namespace '{other}'"),
+            Place::AllNamespaces => f.write_str(" in all namespaces"),
+            Place::Namespace(_) | Place::Cluster => Ok(()),
+        }
     }
 }
 
@@ -119,7 +146,7 @@ pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Valu
     let metadata = &object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let is_record = is_record(gvk, name, object);
-    if !application.is_module() {
+    if !application.is_module() && !is_in_other_namespace(application, object) {
         let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
         return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));
     }

@@ -57,7 +57,7 @@ impl Conversions {
                 break;
             };
             let Some(text) = source.text(path) else { continue };
-            let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(path, text));
+            let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(path, &text));
             let read = document.and_then(|document| steps_of(&document, version));
             steps.insert(version, keep(read, &mut problems).unwrap_or_default());
             if steps.values().map(Vec::len).sum::<usize>() > SETTINGS_CONVERSIONS as usize {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
 use barbless_domain::event::Event;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::leftovers::Leftovers;
 use barbless_domain::status::Summary;
 use serde_json::{Value, json};
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -54,7 +55,7 @@ impl<'a> Session<'a> {
     }
 
     /// With `--once` it ends with what was left in the cluster; otherwise only with an error.
-    pub(super) async fn live(&mut self, script: &Script) -> Result<Vec<String>, Report> {
+    pub(super) async fn live(&mut self, script: &Script) -> Result<Leftovers, Report> {
         self.converge("converging").await?;
         self.ui.heading("converged");
         while !self.args.once {
@@ -66,11 +67,12 @@ impl<'a> Session<'a> {
             self.converge("changing").await?;
         }
         self.run_schedules().await?;
+        let sets = dev::stateful_sets(&self.shared.cluster).await?;
         self.ui.heading("disabling");
         self.disable_all().await?;
         let by_itself = dev::listed(&self.shared.cluster).await?.into_iter().filter(stays);
         self.staying.extend(by_itself.map(|object| object.to_string()));
-        dev::leftovers(&self.rediscovered(), &self.staying).await
+        dev::leftovers(&self.rediscovered(), &self.staying, &sets).await
     }
 
     /// After the operator has ended: the next session on a kept cluster is not to find everything disabled.

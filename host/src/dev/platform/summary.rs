@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use barbless_domain::leftovers::Leftovers;
 use serde_json::json;
 
 use super::Session;
@@ -12,15 +13,18 @@ use crate::{dev, history};
 /// Prints it. `result` has what was left in the cluster.
 pub(super) fn conclude(
     session: &Session<'_>,
-    result: &Result<Vec<String>, Report>,
+    result: &Result<Leftovers, Report>,
     begun: Instant,
 ) -> Result<Exit, Report> {
     let Session { args, states, runs, failed_runs, .. } = session;
-    let ok = result.as_ref().is_ok_and(Vec::is_empty);
+    let kept = result.as_ref().map(|it| it.kept.as_slice()).unwrap_or_default();
+    let result = result.as_ref().map(|it| &it.unexpected);
+    let ok = result.is_ok_and(Vec::is_empty);
     let seconds = (begun.elapsed().as_secs_f64() * 1000.0).round() / 1000.0;
     let (applications, modules): (BTreeMap<_, _>, _) = states.iter().partition(|(name, _)| name.contains('.'));
     let mut summary = json!({
         "ok": ok, "modules": modules, "applications": applications, "runs": runs, "failedRuns": failed_runs, "seconds": seconds,
+        "kept": kept,
     });
     let left = match result {
         Ok(left) => {
@@ -38,6 +42,9 @@ pub(super) fn conclude(
         table.add_rows(states.into_iter().map(|(name, state)| [format!("{kind} {name}"), state.clone()]));
     }
     table.add_row(["hook runs", &format!("{runs} ({failed_runs} failed)")]);
+    if !kept.is_empty() {
+        table.add_row(["kept", &kept.join("\n")]);
+    }
     table.add_row(["left in the cluster", &left]).add_row(["seconds", &format!("{seconds:.2}")]);
-    dev::conclude(args.output, &summary, &format!("{table}\n"), result.as_ref())
+    dev::conclude(args.output, &summary, &format!("{table}\n"), result)
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use barbless_template::{Files, IgnoreRules, Limits, unpack};
 
+use super::chart::is_for_development;
 use crate::bundle::read_bounded;
 use crate::report::Report;
 
@@ -19,9 +20,30 @@ const CHART_BYTES: u64 = 100 * 1024 * 1024;
 /// Folders below each other.
 const DEPTH: usize = 32;
 
+/// Which files of a folder are read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Selection {
+    /// Those that Helm reads.
+    Helm,
+    /// Without development files, and with the manifest and hooks even if `.helmignore` lists them.
+    Package,
+}
+
 /// Reads a chart.
-pub(super) fn read(path: &Path) -> Result<Files, Report> {
-    if path.is_dir() { folder(path) } else { archive(path) }
+pub(crate) fn read(path: &Path, selection: Selection) -> Result<Files, Report> {
+    if !path.is_dir() {
+        return archive(path);
+    }
+    let mut files = BTreeMap::new();
+    let mut bytes_left = CHART_BYTES;
+    walk(path, selection, |path, inner| {
+        let most = if inner.ends_with(".wasm") { super::FILE_BYTES } else { FILE_BYTES };
+        let bytes = read_bounded(path, most.min(bytes_left)).map_err(|report| report.at(path.display().to_string()))?;
+        bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
+        files.insert(inner.to_owned(), bytes);
+        Ok(())
+    })?;
+    Ok(Files(files))
 }
 
 fn archive(path: &Path) -> Result<Files, Report> {
@@ -30,7 +52,12 @@ fn archive(path: &Path) -> Result<Files, Report> {
     unpack(&bytes, &Limits::default()).map(Files).map_err(|message| Report::new("ChartInvalid", message).at(place))
 }
 
-fn folder(root: &Path) -> Result<Files, Report> {
+/// Visits the files of a folder, each with its path on disk and in the chart.
+pub(crate) fn walk(
+    root: &Path,
+    selection: Selection,
+    mut visit: impl FnMut(&Path, &str) -> Result<(), Report>,
+) -> Result<(), Report> {
     let unreadable = |at: &Path| {
         let place = at.display().to_string();
         move |error: std::io::Error| Report::new("ChartUnreadable", error.to_string()).at(place)
@@ -38,14 +65,12 @@ fn folder(root: &Path) -> Result<Files, Report> {
     let ignored = root.join(".helmignore");
     let rules = if ignored.is_file() {
         let text = read_bounded(&ignored, FILE_BYTES)?;
-        IgnoreRules::parse(&String::from_utf8_lossy(&text))
+        IgnoreRules::parse(&barbless_yaml::decode_lossy(&text))
             .map_err(|message| Report::new("ChartInvalid", message).at(ignored.display().to_string()))?
     } else {
         IgnoreRules::default()
     };
     let real_root = root.canonicalize().map_err(unreadable(root))?;
-    let mut files = BTreeMap::new();
-    let mut bytes_left = CHART_BYTES;
     let mut open: Vec<(PathBuf, String, usize)> = vec![(root.to_owned(), String::new(), 0)];
     while let Some((at, prefix, depth)) = open.pop() {
         for entry in fs::read_dir(&at).map_err(unreadable(&at))? {
@@ -56,7 +81,15 @@ fn folder(root: &Path) -> Result<Files, Report> {
             };
             let inner = format!("{prefix}{name}");
             // Without following a link that is ignored anyway.
-            if rules.matches(&inner, path.is_dir()) {
+            let is_ignored = match (selection, inner.as_str()) {
+                (Selection::Package, _) if is_for_development(&inner, || path.join("Cargo.toml").is_file()) => true,
+                (Selection::Package, "package.yaml" | "hooks") => false,
+                (Selection::Package, _) if inner.starts_with("hooks/") => {
+                    !super::belongs(&inner) && rules.ignores(&inner)
+                }
+                _ => rules.matches(&inner, path.is_dir()),
+            };
+            if is_ignored {
                 continue;
             }
             let real = path.canonicalize().map_err(unreadable(&path))?;
@@ -74,13 +107,11 @@ fn folder(root: &Path) -> Result<Files, Report> {
                 }
                 open.push((path, format!("{inner}/"), depth + 1));
             } else if facts.is_file() {
-                let bytes = read_bounded(&real, FILE_BYTES.min(bytes_left)).map_err(|report| report.at(place))?;
-                bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
-                files.insert(inner, bytes);
+                visit(&real, &inner)?;
             } else {
                 return Err(Report::new("ChartOddFile", "neither a file nor a folder").at(place));
             }
         }
     }
-    Ok(Files(files))
+    Ok(())
 }

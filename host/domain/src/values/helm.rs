@@ -1,0 +1,109 @@
+//! Settings as the values of a Helm chart.
+//!
+//! Hooks see one document: `values.yaml`, the settings and their own changes. Templates do not get that document. They
+//! get the overrides alone, as from `helm install -f`, so that Helm's rules for nulls, subcharts and globals apply.
+
+use serde_json::{Map, Value};
+
+use crate::package::Package;
+
+/// What the settings and hooks override in a chart's values. `values` is the document that hooks see.
+#[must_use]
+pub fn helm_overrides(package: &Package, settings: &Value, values: &Value) -> Value {
+    let mut before_hooks = Value::Object(package.static_values.clone());
+    apply_settings(&mut before_hooks, settings);
+    let mut overrides = difference(&before_hooks, values);
+    super::merge(&mut overrides, settings);
+    overrides
+}
+
+/// The overrides without the top-level keys that only hooks know, such as `internal`. A closed `values.schema.json` is
+/// checked against these.
+#[must_use]
+pub fn without_hook_keys(package: &Package, settings: &Value, mut overrides: Value) -> Value {
+    if let Some(root) = overrides.as_object_mut() {
+        root.retain(|key, _| package.static_values.contains_key(key) || settings.get(key).is_some());
+    }
+    overrides
+}
+
+/// Applies settings as a JSON merge patch (RFC 7396): a null removes a key.
+pub(super) fn apply_settings(values: &mut Value, settings: &Value) {
+    let Some(settings) = settings.as_object() else { return values.clone_from(settings) };
+    let mut members = match values.take() {
+        Value::Object(members) => members,
+        _ => Map::new(),
+    };
+    for (key, setting) in settings {
+        match setting {
+            Value::Null => drop(members.remove(key)),
+            _ => apply_settings(members.entry(key).or_insert(Value::Null), setting),
+        }
+    }
+    *values = Value::Object(members);
+}
+
+/// Whether the settings decide the value at this path, or a part of it.
+pub(super) fn is_set(settings: &Value, path: &[String]) -> bool {
+    match (settings, path) {
+        (Value::Object(members), [key, rest @ ..]) => members.get(key).is_some_and(|it| is_set(it, rest)),
+        _ => true,
+    }
+}
+
+/// The merge patch that leads from one document to another.
+fn difference(before: &Value, after: &Value) -> Value {
+    let (Value::Object(before), Value::Object(after)) = (before, after) else { return after.clone() };
+    let removed = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), Value::Null));
+    let changed = after.iter().filter(|(key, value)| before.get(*key) != Some(value));
+    let changed = changed.map(|(key, value)| (key.clone(), difference(before.get(key).unwrap_or(&Value::Null), value)));
+    Value::Object(removed.chain(changed).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::package::PackageSource;
+    use crate::run::ValuesChange;
+    use crate::values::{Patches, Values};
+
+    fn values(settings: Value) -> Values {
+        let defaults = "auth: {user: admin, password: ''}\nlimits: {cpu: 1}\nunset: null\nport: 80";
+        let source = PackageSource::new().with("Chart.yaml", "name: a\nversion: 1").with("values.yaml", defaults);
+        Values::new(Arc::new(Package::load(source).unwrap()), settings, Patches::default(), None, 1000).unwrap()
+    }
+
+    fn overrides(values: &Values) -> Value {
+        helm_overrides(&values.package, &values.own.settings, &values.own.values)
+    }
+
+    fn change(pointer: &str, value: Option<&str>) -> ValuesChange {
+        ValuesChange { pointer: pointer.to_owned(), value: value.map(Value::from) }
+    }
+
+    #[test]
+    fn hooks_see_the_defaults_and_templates_get_only_the_overrides() {
+        let settings = json!({"limits": null, "port": 80, "sub": {"key": null}});
+        let values = values(settings.clone());
+        let expected = json!({"auth": {"user": "admin", "password": ""}, "unset": null, "port": 80, "sub": {}});
+        assert_eq!(*values.own(), expected);
+        assert_eq!(overrides(&values), settings);
+    }
+
+    #[test]
+    fn a_hook_sets_values_beside_a_setting_but_never_over_one() {
+        let changes = [change("/auth/password", Some("generated")), change("/port", None)];
+        let values = values(json!({"auth": {"user": "ada"}})).apply_changes("h", &changes).unwrap();
+        assert_eq!(overrides(&values), json!({"auth": {"user": "ada", "password": "generated"}, "port": null}));
+        for pointer in ["/auth", "/auth/user", "/auth/user/name"] {
+            let problems = values.apply_changes("h", &[change(pointer, Some("x"))]).unwrap_err();
+            assert_eq!(problems[0].reason, "SettingOverridden", "{pointer}");
+        }
+        let later = values.with_settings(json!({"auth": {"password": "mine"}})).unwrap();
+        assert_eq!([&later.own()["auth"]["password"], &overrides(&later)["auth"]["password"]], ["mine"; 2]);
+    }
+}

@@ -1,0 +1,111 @@
+//! `dev`, `plan` and `permissions` with a chart.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::{PERMISSIONS, PRIVILEGED, chart, pack, write};
+use crate::cli::{barbless, text};
+use crate::world::component;
+
+/// Checks the exit code, and returns standard output and standard error.
+fn run(command: &str, package: &Path, flags: &[&str], code: i32) -> (String, String) {
+    let output = barbless(&[&[command, package.to_str().unwrap()], flags].concat());
+    assert_eq!(output.status.code(), Some(code), "{}", text(&output.stderr));
+    (text(&output.stdout), text(&output.stderr))
+}
+
+fn once(package: &Path, code: i32) -> Value {
+    serde_json::from_str(&run("dev", package, &["--once", "-o", "json"], code).0).unwrap()
+}
+
+#[test]
+fn a_bare_chart_is_granted_what_it_needs_unless_a_grant_is_given() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = [("templates/rbac.yaml", PRIVILEGED), ("dev.yaml", "replicas: 1")];
+    let folder = chart(dir.path(), "A_chart-with-a-too-long-name", &files);
+    let archive = dir.path().join("packed.tgz");
+    pack(&folder, &archive);
+    for package in [&folder, &archive] {
+        assert_eq!(once(package, 0)["application"], "default.a-chart-with-a-too-long");
+        let (plan, _) = run("plan", package, &[], 3);
+        assert!(PERMISSIONS.lines().all(|line| plan.contains(line.trim())), "{plan}");
+    }
+    let grants = dir.path().join("grants.yaml");
+    write(&grants, b"permissions: []");
+    let (_, denial) = run("dev", &folder, &["--once", "--grants", grants.to_str().unwrap()], 6);
+    assert!(PERMISSIONS.lines().all(|line| denial.contains(line.trim())), "{denial}");
+}
+
+#[test]
+fn written_permissions_are_enough_and_the_chart_stays_a_chart() {
+    let dir = tempfile::tempdir().unwrap();
+    let on_upgrade = format!("{{{{ if and .Release.IsUpgrade .Values.rbac }}}}{PRIVILEGED}{{{{ end }}}}");
+    let files = [("templates/rbac.yaml", on_upgrade.as_str()), ("dev.yaml", "change: {settings: {rbac: true}}")];
+    let folder = chart(dir.path(), "web", &files);
+    let block = format!("permissions:\n{PERMISSIONS}");
+    assert_eq!(run("permissions", &folder, &[], 0).0, block);
+    assert!(!folder.join("package.yaml").exists());
+    for _ in 0..2 {
+        assert_eq!(run("permissions", &folder, &["--write"], 0).0, block);
+        assert!(std::fs::read_to_string(folder.join("package.yaml")).unwrap().ends_with(&block));
+    }
+    assert_eq!(once(&folder, 0)["objects"], 3);
+    write(&folder.join("package.yaml"), b"permissions: []");
+    assert_eq!(once(&folder, 6)["error"]["code"], "ClusterScopeNotGranted");
+}
+
+#[test]
+fn permissions_cover_the_bindings_of_hooks() {
+    let dir = tempfile::tempdir().unwrap();
+    let bindings = "configVersion: v1\nkubernetes:\n- {name: a, apiVersion: v1, kind: Node}\n- {name: b, apiVersion: v1, kind: Pod}";
+    let folder = chart(dir.path(), "web", &[("hooks/bindings/greet.yaml", bindings)]);
+    write(&folder.join("hooks/a.wasm"), &component("examples/minimal/hooks/minimal-hooks.wasm"));
+    let expected = "permissions:\n  - {apiGroups: [\"\"], kinds: [Pod], verbs: [watch]}\n  \
+                    - {apiGroups: [\"\"], kinds: [Node], verbs: [watch], cluster: true}\n";
+    assert_eq!(run("permissions", &folder, &[], 0).0, expected);
+    assert_eq!(once(&folder, 0)["failedRuns"], 0);
+}
+
+#[test]
+fn a_closed_schema_checks_the_settings_and_admits_the_keys_of_hooks() {
+    let dir = tempfile::tempdir().unwrap();
+    let schema = r#"{"additionalProperties": false, "properties": {"name": {"type": "string"}}}"#;
+    let folder = chart(dir.path(), "web", &[("values.schema.json", schema), (".helmignore", "hooks/")]);
+    write(&folder.join("hooks/a.wasm"), &component("examples/minimal/hooks/minimal-hooks.wasm"));
+    write(&folder.join("dev.yaml"), b"settings: {name: Ada}");
+    let (plan, _) = run("plan", &folder, &[], 3);
+    assert!(plan.contains(r#"{"internal":{"greeting":"Hello, Ada!"},"name":"Ada"}"#), "{plan}");
+    write(&folder.join("dev.yaml"), b"settings: {nmae: Ada}");
+    let (_, error) = run("plan", &folder, &[], 1);
+    assert!(error.contains("nmae"), "{error}");
+}
+
+#[test]
+fn what_helm_leaves_is_kept_and_anything_else_fails() {
+    let pod = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": {
+        "selector": {"matchLabels": {"a": "b"}}, "template": pod,
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
+    }});
+    let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: init, annotations: {helm.sh/hook: post-install}}\n\
+               spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}";
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, annotations: {helm.sh/resource-policy: keep}}";
+    let crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: kites.example.com}\n\
+               spec: {group: example.com, scope: Namespaced, names: {kind: Kite, plural: kites}, \
+               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}";
+    let objects = [&set.to_string(), job, secret].join("\n---\n");
+    let dir = tempfile::tempdir().unwrap();
+    let folder = chart(dir.path(), "web", &[("templates/all.yaml", &objects), ("crds/kite.yaml", crd)]);
+    let kinds = |list: &Value| {
+        let kinds = list.as_array().unwrap().iter().map(|it| it.as_str().unwrap().split(' ').next().unwrap());
+        Vec::from_iter(kinds.collect::<std::collections::BTreeSet<_>>()).join(" ")
+    };
+    let kept = "CustomResourceDefinition Job PersistentVolume PersistentVolumeClaim Pod Secret";
+    assert_eq!(kinds(&once(&folder, 0)["kept"]), kept);
+
+    write(&folder.join("hooks/a.wasm"), &component("tests/guests/witness.wasm"));
+    let summary = once(&folder, 1);
+    assert_eq!([kinds(&summary["kept"]), kinds(&summary["leftovers"])], [kept, "ConfigMap"]);
+}

@@ -1,0 +1,63 @@
+//! Charts under the operator.
+
+use barbless_domain::identity::ObjectRef;
+use serde_json::{Value, json};
+
+use super::{PERMISSIONS, PRIVILEGED, chart, pack};
+use crate::cli::{barbless, text};
+use crate::operator::Stage;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn folders_archives_and_bundles_have_helms_values_and_files() {
+    let stage = Stage::new().await;
+    let packages = stage.path("packages");
+    let files = [
+        ("values.yaml", "limits: {cpu: 1, memory: 2}\nunset: null\nport: 1\nport: 80\nlist: [a]"),
+        ("charts/sub/Chart.yaml", "apiVersion: v2\nname: sub\nversion: 1.0.0"),
+        ("charts/sub/values.yaml", "{kept: 1, dropped: 1}"),
+        ("files/.env", ""),
+        ("tests/smoke.sh", ""),
+        (".git/config", ""),
+    ];
+    chart(&packages, "folder", &files);
+    pack(&chart(&stage.path("src"), "archive-2", &files), &packages.join("archive-2-1.0.0.tgz"));
+    let (source, layout) = (chart(&stage.path("src"), "bundle", &files), packages.join("layout"));
+    let built = barbless(&["package", "build", source.to_str().unwrap(), "--output", layout.to_str().unwrap()]);
+    assert!(built.status.success(), "{}", text(&built.stderr));
+    let _operator = stage.operator(&[]).await;
+    for name in ["folder", "archive-2", "bundle"] {
+        stage.install(name, name, json!({"limits": {"cpu": null}, "list": ["b"], "sub": {"dropped": null}})).await;
+        let values = json!({"limits": {"memory": 2}, "list": ["b"], "port": 80, "sub": {"global": {}, "kept": 1}});
+        stage.shows(name, "values", values.to_string().into()).await;
+        stage.shows(name, "files", "files/.env tests/smoke.sh ".into()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_namespace_needs_an_explicit_grant_and_a_namesakes_objects_are_left_alone() {
+    let stage = Stage::new().await;
+    chart(&stage.path("packages"), "web", &[("templates/rbac.yaml", PRIVILEGED)]);
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "web", json!({})).await;
+    let lists_all =
+        |it: &Value| it["status"]["summary"]["tip"].as_str().is_some_and(|it| it.contains(PERMISSIONS.trim()));
+    stage.until("web", "denied", lists_all).await;
+    assert_eq!(stage.config_map("web-config").await, Value::Null);
+
+    let name = format!("{}-reader", stage.api.namespace());
+    let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {
+        "name": name, "namespace": "kube-system", "labels": {"packages.deckhouse.io/instance": "web"},
+    }});
+    let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles";
+    stage.request("POST", roles, &role).await.unwrap();
+    let permissions: Value = serde_saphyr::from_str(PERMISSIONS).unwrap();
+    stage.configure(&json!({}), &json!([{"packages": ["web"], "permissions": permissions}]));
+    stage.until("web", "refused", |it| it["status"].to_string().contains("no annotation")).await;
+
+    stage.request("DELETE", &format!("{roles}/{name}"), &json!({})).await.unwrap();
+    stage.ready("web").await;
+    let target = ObjectRef::of(&role).unwrap();
+    assert!(stage.cluster.get(&target).await.unwrap().is_some());
+    stage.delete("web").await;
+    assert_eq!(stage.cluster.get(&target).await.unwrap(), None);
+}
