@@ -274,3 +274,15 @@ async fn a_watch_with_nothing_to_tell_is_no_failure() {
     let quiet = tokio::time::timeout(Duration::from_millis(500), events.next()).await;
     assert!(quiet.is_err(), "{quiet:?}");
 }
+
+#[tokio::test]
+async fn a_member_that_joins_while_another_leaves_gets_its_list() {
+    let (_devcluster, cluster) = start(false).await;
+    cluster.put(config_map("a", json!({}))).await;
+    let all = WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned()));
+    let spec = WatchSpec { fields: vec![not_the_root()], ..all };
+    // The hub sees the leave or the join first, at random.
+    for _ in 0..20 {
+        assert_eq!(list(&mut Box::pin(cluster.observe(spec.clone()))).await, "a");
+    }
+}

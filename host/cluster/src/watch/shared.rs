@@ -137,6 +137,10 @@ async fn run(cluster: Cluster, spec: WatchSpec, mut joins: mpsc::UnboundedReceiv
             if members.is_empty() && late.is_empty() && ended(&cluster, &spec, &mut joins, &mut late) {
                 return;
             }
+            // A member that joined just now needs a new list, and no event may come to wake the hub.
+            if !listing && !late.is_empty() {
+                break;
+            }
             let seen = tokio::select! {
                 seen = events.next() => seen,
                 joined = joins.recv() => match joined {
