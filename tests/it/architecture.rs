@@ -191,12 +191,13 @@ fn none(findings: &[String], rule: &str) {
 fn crates_know_only_those_that_the_design_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("barbless-yaml", [].as_slice()),
+        ("barbless-goregex", &[]),
         ("barbless-domain", &["barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain"]),
         ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
-        ("barbless-template", &["barbless-yaml"]),
+        ("barbless-template", &["barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
-        ("barbless-devcluster", &["barbless-yaml"]),
+        ("barbless-devcluster", &["barbless-goregex", "barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
     ]);

@@ -4,6 +4,7 @@
 //! once however often it is asked for, and may wait for a time. Each item looks at the state and brings it one step on,
 //! so a lost or repeated item does no harm. Nothing polls. The controllers write through the registry like clients.
 
+mod aggregation;
 mod behaviour;
 mod cron;
 mod cronjobs;
@@ -221,6 +222,7 @@ impl Controllers {
             pods::enqueue(&self.context, change, &mut self.queue);
             replicas::enqueue(&self.context, change, &mut self.queue);
             network::enqueue(&self.context, change, &mut self.queue);
+            aggregation::enqueue(&self.context, change, &mut self.queue);
             storage::enqueue(change, &mut self.queue);
             cronjobs::enqueue(&self.context, change, &mut self.queue);
         }
@@ -246,6 +248,7 @@ impl Controllers {
             Role::Service => network::service(context, &item),
             Role::Endpoints => network::endpoints(context, &item),
             Role::Ingress => network::ingress(context, &item),
+            Role::ApiService => aggregation::api_service(context, &item),
             Role::Scaler => network::scaler(context, &item),
             Role::Budget => network::budget(context, &item),
         };

@@ -31,6 +31,7 @@ pub(super) enum Role {
     Service,
     Endpoints,
     Ingress,
+    ApiService,
     Scaler,
     Budget,
 }

@@ -31,7 +31,8 @@ fn pattern(text: &str) -> Option<Arc<Regex>> {
         known.clear();
     }
     // The engine is linear in time; the size limit bounds its memory.
-    let compile = || regex::RegexBuilder::new(text).size_limit(1 << 20).build().ok().map(Arc::new);
+    let compile =
+        || regex::RegexBuilder::new(&barbless_goregex::translate(text)).size_limit(1 << 20).build().ok().map(Arc::new);
     known.entry(text.to_owned()).or_insert_with(compile).clone()
 }
 

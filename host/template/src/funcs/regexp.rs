@@ -74,7 +74,11 @@ fn compile(call: &mut Call<'_, '_>, pattern: &str) -> Result<Rc<Regex>, Fault> {
     // Compiling costs far more than matching.
     call.run.charge(500 + pattern.len() as u64 * 10)?;
     let size = call.run.limits.regex_bytes;
-    let built = RegexBuilder::new(&translate(pattern)).size_limit(size).dfa_size_limit(size).nest_limit(100).build();
+    let built = RegexBuilder::new(&barbless_goregex::translate(pattern))
+        .size_limit(size)
+        .dfa_size_limit(size)
+        .nest_limit(100)
+        .build();
     let regex = built.map(Rc::new).map_err(|error| match error {
         regex::Error::CompiledTooBig(_) => Fault::Limit(Limit::Regex),
         _ => Fault::message(format!("error parsing regexp: {}", problem(pattern))),
@@ -178,108 +182,6 @@ fn problem(pattern: &str) -> String {
         return format!("invalid or unsupported Perl syntax: `{group}`");
     }
     format!("invalid expression: `{pattern}`")
-}
-
-/// Go's syntax in that of the crate: Perl classes are ASCII, `\Q..\E` quotes, a brace that repeats nothing is a brace.
-fn translate(pattern: &str) -> String {
-    let chars: Vec<char> = pattern.chars().collect();
-    let mut out = String::with_capacity(pattern.len() + 16);
-    let (mut i, mut class) = (0, false);
-    while let Some(c) = chars.get(i).copied() {
-        i += 1;
-        match c {
-            '\\' => {
-                let Some(next) = chars.get(i).copied() else {
-                    out.push('\\');
-                    break;
-                };
-                i += 1;
-                match next {
-                    'Q' => {
-                        let rest: String = chars[i..].iter().collect();
-                        let (quoted, length) = match rest.find("\\E") {
-                            Some(end) => (&rest[..end], rest[..end].chars().count() + 2),
-                            None => (rest.as_str(), rest.chars().count()),
-                        };
-                        out.push_str(&regex::escape(quoted));
-                        i += length;
-                    }
-                    'd' => out.push_str(if class { "0-9" } else { "[0-9]" }),
-                    'D' => out.push_str("[^0-9]"),
-                    'w' => out.push_str(if class { "0-9A-Za-z_" } else { "[0-9A-Za-z_]" }),
-                    'W' => out.push_str("[^0-9A-Za-z_]"),
-                    's' => out.push_str(if class { r"\t\n\x0c\r " } else { r"[\t\n\x0c\r ]" }),
-                    'S' => out.push_str(r"[^\t\n\x0c\r ]"),
-                    'b' => out.push_str(r"(?-u:\b)"),
-                    'B' if !class => out.push_str(r"(?-u:\B)"),
-                    // Word boundaries in the crate, literals in Go.
-                    '<' | '>' => out.push(next),
-                    '0'..='7' if next == '0' || chars.get(i).is_some_and(|c| c.is_digit(8)) => {
-                        let digits = chars[i - 1..].iter().take(3).map_while(|c| c.to_digit(8));
-                        i += digits.clone().count() - 1;
-                        out.push_str(&format!("\\x{{{:x}}}", digits.fold(0, |code, digit| code * 8 + digit)));
-                    }
-                    c => {
-                        out.push('\\');
-                        out.push(c);
-                    }
-                }
-                // A Perl class does not start a range, as in `[\w-.]`.
-                if class && "dDwWsS".contains(next) && chars.get(i) == Some(&'-') {
-                    out.push_str("\\-");
-                    i += 1;
-                }
-            }
-            '[' if class => {
-                // `[:alpha:]` stays; any other bracket inside a class is itself.
-                if chars.get(i) == Some(&':') && chars[i + 1..].windows(2).take(8).any(|end| end == [':', ']']) {
-                    out.push('[');
-                    while let Some(c) = chars.get(i).copied() {
-                        out.push(c);
-                        i += 1;
-                        if c == ']' {
-                            break;
-                        }
-                    }
-                } else {
-                    out.push_str("\\[");
-                }
-            }
-            '[' => {
-                class = true;
-                out.push('[');
-                if chars.get(i) == Some(&'^') {
-                    out.push('^');
-                    i += 1;
-                }
-                // A bracket that comes first is itself.
-                if chars.get(i) == Some(&']') {
-                    out.push_str("\\]");
-                    i += 1;
-                }
-            }
-            ']' if class => {
-                class = false;
-                out.push(']');
-            }
-            '&' | '~' if class => {
-                out.push('\\');
-                out.push(c);
-            }
-            '-' if class && chars.get(i) == Some(&'-') => out.push_str("\\-"),
-            '{' if !class => {
-                let rest: String = chars[i..].iter().take_while(|c| **c != '}').collect();
-                let closed = chars.get(i + rest.chars().count()) == Some(&'}');
-                let is_repeat = closed
-                    && rest.starts_with(|c: char| c.is_ascii_digit())
-                    && rest.split(',').count() <= 2
-                    && rest.chars().all(|c| c.is_ascii_digit() || c == ',');
-                out.push_str(if is_repeat { "{" } else { "\\{" });
-            }
-            c => out.push(c),
-        }
-    }
-    out
 }
 
 /// The cost of a search is linear in the text.

@@ -433,7 +433,7 @@ fn scalar(text: &str, is_plain: bool, tag: Option<&Tag>) -> Result<Json, ReadErr
 }
 
 fn key(text: &str, is_plain: bool, tag: Option<&Tag>) -> Result<Key, ReadError> {
-    if tag.is_none() && is_plain && text == "<<" {
+    if text == "<<" && tag.map_or(is_plain, |tag| core_tag(tag) == Some("merge")) {
         return Ok(Key::Merge);
     }
     Ok(Key::Text(match scalar(text, is_plain, tag)? {

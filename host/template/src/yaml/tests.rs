@@ -24,6 +24,12 @@ fn keys_sort_by_the_numbers_in_them() {
     assert_eq!(out, "_: 4\nB: 3\na2: 2\na10: 1\n");
 }
 
+#[test]
+fn a_merge_key_may_have_its_tag() {
+    let value = read("a: &a {x: 1}\nb:\n  !!merge <<: *a\nc:\n  !!str <<: *a", 1000).unwrap();
+    assert_eq!([&value["b"], &value["c"]["<<"]], [&value["a"]; 2]);
+}
+
 proptest! {
     #[test]
     fn what_is_written_is_read_back(text in "[ -~\n\té:#'\"]{0,120}", key in "[a-z0-9:# -]{1,20}") {
