@@ -155,7 +155,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     }
     grants(args.grants.as_deref())?;
     crate::health::Assessor::load(&args.health)?;
-    let name = args.name.clone().unwrap_or_else(|| default_name(&manifest.name));
+    let name = args.name.clone().unwrap_or_else(|| default_name_at(&args.package, &manifest.name));
     let id = identity(&args.namespace, &name)?;
 
     let (devcluster, server) = serve(args, args.kubeconfig.as_deref()).await?;
@@ -349,6 +349,13 @@ pub(crate) fn identity_of(
 /// The name of a package as the name of an application: it may be too long for one.
 pub(crate) fn default_name(package: &str) -> String {
     package.chars().take(ApplicationId::NAME_MAX).collect::<String>().trim_end_matches('-').to_owned()
+}
+
+/// The same for `dev` and `plan`. A chart appends its whole name to a release name that lacks it, so a long name is cut
+/// further, to the length of Helm's `release-name`.
+pub(crate) fn default_name_at(path: &Path, package: &str) -> String {
+    let is_cut = package.len() > ApplicationId::NAME_MAX && bundle::chart::is_chart(path);
+    default_name(package.get(..12).filter(|_| is_cut).unwrap_or(package))
 }
 
 /// The identity that a user gives with `--name` and `--namespace`.

@@ -24,6 +24,7 @@ use crate::notice::Notice;
 mod adoption;
 mod bindings;
 mod definitions;
+mod delete_hooks;
 mod health;
 mod hooks;
 pub(crate) mod inspect;

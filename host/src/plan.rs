@@ -130,7 +130,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
         "its plan depends on the global hooks and on other modules, which plan does not run",
     )?;
     let grants = dev::grants(args.grants.as_deref())?;
-    let name = args.name.clone().unwrap_or_else(|| dev::default_name(&manifest.name));
+    let name = args.name.clone().unwrap_or_else(|| dev::default_name_at(&args.package, &manifest.name));
     let id = dev::identity(&args.namespace, &name)?;
     dev::build_hooks(&args.package, &Ui::new(true))?;
     let ground = against::open(args, &id, (&manifest.name, &manifest.version.to_string()), script).await?;

@@ -35,6 +35,8 @@ rules:
     resources: [packagerepositories/status, applicationpackages/status, applicationpackageversions/status]
     verbs: [update]
   {{- end }}
+  # Whether a pending PVC waits for its first consumer.
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
   - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
   # The CA of client certificates, for the inspect API. By name, so that the chart puts nothing into kube-system.

@@ -68,6 +68,8 @@ pub struct Cluster {
     inner: Arc<Inner>,
     /// The connection of the host itself, if this one impersonates.
     host: Option<Arc<Self>>,
+    /// See [`Self::with_verified_hooks`].
+    verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
 }
 
 struct Inner {
@@ -92,6 +94,7 @@ impl Cluster {
     pub(crate) fn with_patience(client: kube::Client, patience: watch::Patience) -> Self {
         Self {
             host: None,
+            verified_hooks: None,
             inner: Arc::new(Inner {
                 client: steady::steady(&client),
                 plain: client,
@@ -101,6 +104,13 @@ impl Cluster {
                 hubs: watch::Hubs::default(),
             }),
         }
+    }
+
+    /// The same connection, on which an uninstall also applies these Helm hook objects outside of the application's namespace.
+    /// They must come from a render that passed the grant, not from a release record.
+    #[must_use]
+    pub fn with_verified_hooks(&self, objects: Vec<serde_json::Value>) -> Self {
+        Self { verified_hooks: Some(Arc::new(objects)), ..self.clone() }
     }
 
     /// The client. It asks again what the API server was too busy for, or did not answer.

@@ -24,7 +24,9 @@ use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
-use crate::release::{claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, with_creator};
+use crate::release::{
+    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, owner_before_deletion, with_creator,
+};
 use crate::request::Target;
 
 /// Field manager of what a release applies.
@@ -483,7 +485,7 @@ impl Look<'_> {
                 if let Some(why) = (Target { resource: &resource, object: target }).misplaced() {
                     return Ok(Foreseen { outlook: gone(why), ..seen });
                 }
-                if let Some(owner) = foreign_owner(self.application, target, &live, true) {
+                if let Some(owner) = owner_before_deletion(self.application, target, &live) {
                     seen.outlook = Outlook::Left(format!("it belongs to {owner}"));
                 } else if is_kept(&live) {
                     seen.outlook = Outlook::Left("its resource policy keeps it".to_owned());

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
-use barbless_domain::package::Package;
+use barbless_domain::package::{Package, PackageSource};
+use barbless_template::{Files, Input, check_values};
 
 use super::image::{DOCUMENT_BYTES, Image, Part, digest};
 use super::layout::{Layout, read_file, unwritable};
@@ -109,8 +110,20 @@ async fn built(folder: &Path) -> Result<Bundle, Report> {
         true => bundle::chart::read(folder)?,
         false => bundle::without_ignored(&bundle::read(folder)?)?,
     };
+    if source.is_chart() {
+        warn_if_unusable(&source);
+    }
     let bundle = checked(Image::of(&source)?, None).await;
     bundle.map_err(|failure| Report::from(failure).at(folder.display().to_string()))
+}
+
+/// Catches a forgotten `helm dependency build`. Only a warning: other settings or another cluster may load the chart.
+fn warn_if_unusable(chart: &PackageSource) {
+    let files = Files(chart.iter().map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect());
+    let input = Input { skip_schema_validation: true, ..Input::first(&files, "release-name", "default") };
+    if let Err(error) = check_values(&input) {
+        tracing::warn!("the chart does not load with its default values: {error}");
+    }
 }
 
 /// Checks an image as a scan will.

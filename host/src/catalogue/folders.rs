@@ -101,7 +101,7 @@ impl Listing {
             self.versions.keys().rev().filter(|it| it.package() == id.package()).take(10).map(VersionId::tag).collect();
         let mut failure = if others.is_empty() {
             Failure::new("PackageNotFound", "no folder of --packages has this package")
-                .hint("check spec.packageName, or name a PackageRepository in spec.packageRepositoryName")
+                .hint("check spec.packageName and that the folder has that name, or name a PackageRepository in spec.packageRepositoryName")
         } else {
             Failure::new("VersionNotFound", format!("the folders of --packages have only {}", others.join(", ")))
                 .hint("set spec.packageVersion to one of them")

@@ -60,7 +60,14 @@ impl ClusterLookup {
                 ));
             }
         };
-        let namespace = if resource.scope == Scope::Cluster { "" } else { namespace };
+        let namespace = match namespace {
+            _ if resource.scope == Scope::Cluster => "",
+            "" if name.is_empty() && !self.application.is_module() => {
+                tracing::warn!(application = %self.application, kind = gvk.kind, "lookup in all namespaces lists only the application's own");
+                self.application.namespace()
+            }
+            named => named,
+        };
         let wanted = (!name.is_empty()).then_some(name);
         let request = Request::Read { gvk, namespace, name: wanted, scope: resource.scope };
         let missing = MissingPermission::of_request(&self.application, &self.grant, request, "lookup");

@@ -1,12 +1,13 @@
 //! Handles the permissions that a package lacks: denies all of them at once, or grants them for a local command.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::{self, MissingPermission};
 use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
-use barbless_domain::identity::Gvk;
+use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Operation;
 use barbless_domain::release::{self, Plan, PlanInput};
 
@@ -116,11 +117,19 @@ pub(super) async fn checked_plan(
 ) -> Result<Plan, Failure> {
     let id = &context.instance.id;
     let scopes = scopes(context, &input).await?;
-    let plan = release::plan_across_namespaces(input, |gvk| scopes.get(gvk).copied(), |_| true).or_else(|refused| {
-        require(context, &missing)?;
-        let hint = refused.problems.first().map(|problem| problem.hint.clone());
-        Err(Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) })
-    })?;
+    let outside = RefCell::new(Vec::new());
+    let note_outside = |target: &ObjectRef| {
+        outside.borrow_mut().extend(MissingPermission::of_rendered(id, grant, target, "templates"));
+        true
+    };
+    let plan =
+        release::plan_across_namespaces(input, |gvk| scopes.get(gvk).copied(), note_outside).map_err(|refused| {
+            let hint = refused.problems.first().map(|problem| problem.hint.clone());
+            match require(context, &[missing.clone(), outside.take()].concat()) {
+                Ok(()) => Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) },
+                Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
+            }
+        })?;
     let objects = plan.objects().chain(&plan.definitions).map(|it| (&it.target, &it.object, &it.source));
     let hooks = plan.hooks.values().flatten().map(|it| (&it.target, &it.object, &it.source));
     let applied: Vec<_> = objects.chain(hooks).collect();

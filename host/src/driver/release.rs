@@ -29,9 +29,9 @@ use super::adoption::Adoption;
 use super::instance::{Instance, LoadedPackage};
 use super::lookup::ClusterLookup;
 use super::permissions::{self, Purpose};
-use super::render::{RENDER_DEADLINE, View, default_release_name, render_package};
+use super::render::{RENDER_DEADLINE, View, default_release_name, render_with_own_crds};
 use super::seed::Seed;
-use super::{Context, health, records};
+use super::{Context, delete_hooks, health, records};
 use crate::notice::Notice;
 
 /// Field manager of everything that is rendered.
@@ -237,10 +237,11 @@ async fn rendered_objects(
     };
     let lookup = ClusterLookup::new(context, package.grant.clone(), RENDER_DEADLINE);
     let package = Arc::clone(package);
-    let (rendered, missing) =
-        tokio::task::spawn_blocking(move || (render_package(&package.package, view, &lookup), lookup.into_missing()))
-            .await
-            .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
+    let (rendered, missing) = tokio::task::spawn_blocking(move || {
+        (render_with_own_crds(&package.package, view, &lookup), lookup.into_missing())
+    })
+    .await
+    .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
     // A template may have failed only because a denied `lookup` found nothing.
     let rendered = rendered.or_else(|failure| permissions::require(context, &missing).and(Err(failure)))?;
     for warning in &rendered.warnings {
@@ -553,19 +554,8 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     health::stop(context);
     context.instance.data().lasting = None;
     let mut hooks = record.hooks();
-    if context.instance.id.is_module() && !skip_hooks {
-        // The record is a Secret that others may have written, and the hooks of a module can be anywhere.
-        let grant = context.instance.current().map_or_else(|_| Grant::none(), |package| package.grant.clone());
-        for hooks in hooks.values_mut() {
-            hooks.retain(|hook| {
-                let allowed = grant::allows_rendered(&context.instance.id, &grant, &hook.target, &hook.object);
-                let told = |denial| {
-                    context.notice(Notice::Progress { text: format!("warning: a Helm hook is left out: {denial}") })
-                };
-                allowed.into_result().map_err(told).is_ok()
-            });
-        }
-    }
+    let verified = if skip_hooks { Vec::new() } else { delete_hooks::verify(context, &mut hooks).await };
+    let cluster = cluster.with_verified_hooks(verified);
     let removal = release::plan_removal(&RemovalInput {
         application: &context.instance.id,
         package: &record.package.0,

@@ -59,11 +59,48 @@ pub(super) fn default_release_name(package: &Package, namespace: &str, name: &st
     }
 }
 
-/// Renders a package: pure apart from the deadline and what `lookup` reads.
-pub(crate) fn render_package(
+/// Renders for a cluster. Helm installs `crds/` before it renders, so `.Capabilities` includes them from the first install on.
+pub(super) fn render_with_own_crds(
     package: &Package,
     mut view: View,
     lookup: &dyn template::Lookup,
+) -> Result<template::Rendered, Failure> {
+    if view.is_install
+        && package.source.iter().any(|(path, _)| path.starts_with("crds/") || path.starts_with("charts/"))
+    {
+        let mut options = template::Options::default();
+        options.skip_templates = true;
+        let crds = render_with(package, view.clone(), lookup, options)?.crds;
+        view.api_versions.extend(crds.iter().flat_map(|it| served_versions(&it.object)));
+    }
+    render_package(package, view, lookup)
+}
+
+/// `GROUP/VERSION` and `GROUP/VERSION/KIND` for each served version of a CRD.
+fn served_versions(crd: &Value) -> impl Iterator<Item = String> {
+    let spec = &crd["spec"];
+    let served = spec["versions"].as_array().into_iter().flatten().filter(|it| it["served"] == true);
+    let names = served.filter_map(|version| {
+        let api_version = format!("{}/{}", spec["group"].as_str()?, version["name"].as_str()?);
+        Some([format!("{api_version}/{}", spec["names"]["kind"].as_str()?), api_version])
+    });
+    names.flatten()
+}
+
+/// Renders a package: pure apart from the deadline and what `lookup` reads.
+pub(crate) fn render_package(
+    package: &Package,
+    view: View,
+    lookup: &dyn template::Lookup,
+) -> Result<template::Rendered, Failure> {
+    render_with(package, view, lookup, template::Options::default())
+}
+
+fn render_with(
+    package: &Package,
+    mut view: View,
+    lookup: &dyn template::Lookup,
+    mut options: template::Options,
 ) -> Result<template::Rendered, Failure> {
     let files = files_of(package, "");
     let manifest = &package.manifest;
@@ -114,9 +151,12 @@ pub(crate) fn render_package(
         deadline: &late,
         ..first
     };
-    input.skip_schema_validation = is_valid_without_hook_keys(package, &view.settings, &mut input);
-    let mut options = template::Options::default();
+    input.skip_schema_validation = validate_without_hook_keys(package, &view.settings, &mut input)
+        .map_err(|error| template_failure(package, &error))?;
     options.certificate_keys = view.certificate_keys;
+    // Releases with ECDSA certificates are those of version 0.1.0, which ignored `charts/` without a `Chart.yaml`. Subcharts
+    // would add objects to them and shift their generated passwords.
+    options.only_library_subcharts = view.certificate_keys == template::CertificateKeys::Ecdsa;
     let mut rendered = template::render_with(&input, &options).map_err(|error| template_failure(package, &error))?;
     if !examples.is_empty() {
         rendered.warnings.push(format!("using x-examples for values that hooks would set: {}", examples.join(", ")));
@@ -139,17 +179,25 @@ pub(super) fn prune_crds(rendered: &mut template::Rendered) {
     }
 }
 
-/// Whether hooks added top-level keys to values that otherwise pass `values.schema.json`. A closed schema is no obstacle
-/// to those.
-fn is_valid_without_hook_keys(package: &Package, settings: &Value, input: &mut template::Input<'_>) -> bool {
+/// Validates the values without the top-level keys that hooks added, which a closed `values.schema.json` would reject. Returns
+/// whether there were such keys.
+fn validate_without_hook_keys(
+    package: &Package,
+    settings: &Value,
+    input: &mut template::Input<'_>,
+) -> Result<bool, template::Error> {
     if package.components.is_empty() || package.manifest.package_type == PackageType::Module {
-        return false;
+        return Ok(false);
     }
     let reduced = values::without_hook_keys(package, settings, input.values.clone());
+    if reduced == input.values {
+        return Ok(false);
+    }
     let all = std::mem::replace(&mut input.values, reduced);
-    let is_valid = all != input.values && template::check_values(input).is_ok();
+    let checked = template::check_values(input);
     input.values = all;
-    is_valid
+    // The schema may require a key that a hook supplies.
+    checked.or_else(|error| template::check_values(input).map_err(|_| error)).map(|()| true)
 }
 
 /// The files below a folder that rendering gets. Modules of Deckhouse keep translations of their definitions beside them.
@@ -170,7 +218,10 @@ pub(super) fn template_failure(package: &Package, error: &template::Error) -> Fa
     Failure {
         reason: error.code().to_owned(),
         message: format!("package '{}': {error}", package.manifest.name),
-        hint: error.hint().map(str::to_owned),
+        hint: match error.kind {
+            template::Kind::Schema => Some("change the settings to match values.schema.json".to_owned()),
+            _ => error.hint().map(str::to_owned),
+        },
         retry_after_ms: None,
     }
 }

@@ -116,11 +116,15 @@ pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan
 /// Adds the charts in `charts/` of a package that has no `Chart.yaml`. `dot` is the root object of its templates.
 pub(crate) fn add_package_subcharts(
     input: &Input<'_>,
+    options: &crate::Options,
     dot: &ValueMap,
     plan: &mut Plan,
     warnings: &mut Vec<String>,
 ) -> Result<(), Error> {
-    let children = load::package_subcharts(&input.files.0, &input.limits)?;
+    let mut children = load::package_subcharts(&input.files.0, &input.limits)?;
+    for child in children.extract_if(.., |child| options.only_library_subcharts && !child.is_library()) {
+        warnings.push(format!("subchart {} is ignored; add a Chart.yaml to the package to use it", child.name()));
+    }
     if children.is_empty() {
         return Ok(());
     }

@@ -9,6 +9,10 @@ pub struct Options {
     /// Leaves [`Rendered::crds`](crate::Rendered::crds) empty, for callers that only print. Like `helm template`, they
     /// need not parse `crds/`, which is most of the work for many charts.
     pub skip_crd_parsing: bool,
+    /// Evaluates no template, for callers that need only the CRDs of the enabled charts.
+    pub skip_templates: bool,
+    /// Of the subcharts of a package without `Chart.yaml`, uses only libraries, and warns about the others.
+    pub only_library_subcharts: bool,
 }
 
 /// The key type of generated certificates. It has no effect on any other random value.

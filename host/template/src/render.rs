@@ -314,7 +314,7 @@ const STACK_PER_LEVEL: usize = 16 << 10;
 /// As [`render`], but for the manifests.
 pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
     stacker::grow(stack_bytes(&input.limits), || {
-        let plan = plan(input, &mut Vec::new())?;
+        let plan = plan(input, &Options::default(), &mut Vec::new())?;
         evaluate(&mut new_run(input, &Options::default()), &plan.templates).map(|outputs| as_text(&outputs))
     })
 }
@@ -324,11 +324,15 @@ pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
 /// # Errors
 /// The chart is invalid, or the values violate a schema.
 pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
-    stacker::grow(stack_bytes(&input.limits), || plan(input, &mut Vec::new()).map(drop))
+    stacker::grow(stack_bytes(&input.limits), || plan(input, &Options::default(), &mut Vec::new()).map(drop))
 }
 
-fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error> {
-    if input.files.0.contains_key("Chart.yaml") { chart::plan(input, warnings) } else { package(input, warnings) }
+fn plan(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> Result<Plan, Error> {
+    if input.files.0.contains_key("Chart.yaml") {
+        chart::plan(input, warnings)
+    } else {
+        package(input, options, warnings)
+    }
 }
 
 fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
@@ -337,8 +341,9 @@ fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
 
 fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
     let mut warnings = Vec::new();
-    let plan = plan(input, &mut warnings)?;
-    let outputs = evaluate(&mut new_run(input, options), &plan.templates)?;
+    let plan = plan(input, options, &mut warnings)?;
+    let templates = if options.skip_templates { &[] } else { plan.templates.as_slice() };
+    let outputs = evaluate(&mut new_run(input, options), templates)?;
     let files = as_text(&outputs);
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
@@ -493,7 +498,7 @@ pub(crate) fn values(json: &Json, number: fn(&serde_json::Number) -> Value) -> V
 }
 
 /// A folder with `templates/` and nothing that Helm asks for.
-fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error> {
+fn package(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> Result<Plan, Error> {
     let text_of = |value: Option<&Json>| value.and_then(Json::as_str).map(String::from);
     let chart_root = input.roots.get("Chart");
     let name = text_of(chart_root.and_then(|chart| chart.get("Name")))
@@ -554,7 +559,7 @@ fn package(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error>
         .collect();
     let mut plan = Plan { templates: templates.collect(), crds, name };
     if let Value::Map(dot) = &dot {
-        chart::add_package_subcharts(input, dot, &mut plan, warnings)?;
+        chart::add_package_subcharts(input, options, dot, &mut plan, warnings)?;
     }
     Ok(plan)
 }

@@ -8,6 +8,10 @@ use super::{PERMISSIONS, PRIVILEGED, chart, pack, write};
 use crate::cli::{barbless, text};
 use crate::world::component;
 
+const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: kites.example.com}\n\
+               spec: {group: example.com, scope: Namespaced, names: {kind: Kite, plural: kites}, \
+               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}";
+
 /// Checks the exit code, and returns standard output and standard error.
 fn run(command: &str, package: &Path, flags: &[&str], code: i32) -> (String, String) {
     let output = barbless(&[&[command, package.to_str().unwrap()], flags].concat());
@@ -27,7 +31,7 @@ fn a_bare_chart_is_granted_what_it_needs_unless_a_grant_is_given() {
     let archive = dir.path().join("packed.tgz");
     pack(&folder, &archive);
     for package in [&folder, &archive] {
-        assert_eq!(once(package, 0)["application"], "default.a-chart-with-a-too-long");
+        assert_eq!(once(package, 0)["application"], "default.a-chart-with");
         let (plan, _) = run("plan", package, &[], 3);
         assert!(PERMISSIONS.lines().all(|line| plan.contains(line.trim())), "{plan}");
     }
@@ -75,10 +79,10 @@ fn a_closed_schema_checks_the_settings_and_admits_the_keys_of_hooks() {
     write(&folder.join("hooks/a.wasm"), &component("examples/minimal/hooks/minimal-hooks.wasm"));
     write(&folder.join("dev.yaml"), b"settings: {name: Ada}");
     let (plan, _) = run("plan", &folder, &[], 3);
-    assert!(plan.contains(r#"{"internal":{"greeting":"Hello, Ada!"},"name":"Ada"}"#), "{plan}");
+    assert!(plan.replace('\\', "").contains(r#"{"internal":{"greeting":"Hello, Ada!"},"name":"Ada"}"#), "{plan}");
     write(&folder.join("dev.yaml"), b"settings: {nmae: Ada}");
     let (_, error) = run("plan", &folder, &[], 1);
-    assert!(error.contains("nmae"), "{error}");
+    assert!(error.contains("nmae") && !error.contains("internal"), "{error}");
 }
 
 #[test]
@@ -92,14 +96,11 @@ fn what_helm_leaves_is_kept_and_anything_else_fails() {
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: init, annotations: {helm.sh/hook: post-install}}\n\
                spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}";
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, annotations: {helm.sh/resource-policy: keep}}";
-    let crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: kites.example.com}\n\
-               spec: {group: example.com, scope: Namespaced, names: {kind: Kite, plural: kites}, \
-               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}";
     let objects = [&set.to_string(), job, secret].join("\n---\n");
     let dir = tempfile::tempdir().unwrap();
-    let folder = chart(dir.path(), "web", &[("templates/all.yaml", &objects), ("crds/kite.yaml", crd)]);
+    let folder = chart(dir.path(), "web", &[("templates/all.yaml", &objects), ("crds/kite.yaml", CRD)]);
     let kinds = |list: &Value| {
-        let kinds = list.as_array().unwrap().iter().map(|it| it.as_str().unwrap().split(' ').next().unwrap());
+        let kinds = list.as_array().unwrap().iter().map(|it| it.as_str().unwrap().split([' ', '.']).next().unwrap());
         Vec::from_iter(kinds.collect::<std::collections::BTreeSet<_>>()).join(" ")
     };
     let kept = "CustomResourceDefinition Job PersistentVolume PersistentVolumeClaim Pod Secret";
@@ -108,4 +109,39 @@ fn what_helm_leaves_is_kept_and_anything_else_fails() {
     write(&folder.join("hooks/a.wasm"), &component("tests/guests/witness.wasm"));
     let summary = once(&folder, 1);
     assert_eq!([kinds(&summary["kept"]), kinds(&summary["leftovers"])], [kept, "ConfigMap"]);
+}
+
+#[test]
+fn an_api_service_is_waited_for_until_its_service_has_a_pod() {
+    let objects = "apiVersion: apiregistration.k8s.io/v1\nkind: APIService\nmetadata: {name: v1.example.com}\n\
+        spec: {group: example.com, version: v1, groupPriorityMinimum: 1, versionPriority: 1, service: {namespace: default, name: api}}\n---\n\
+        apiVersion: v1\nkind: Service\nmetadata: {name: api}\nspec: {selector: {app: api}, ports: [{port: 443}]}";
+    let dir = tempfile::tempdir().unwrap();
+    let folder = chart(dir.path(), "web", &[("templates/api.yaml", objects)]);
+    run("dev", &folder, &["--once", "--timeout", "3s"], 4);
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: api, labels: {app: api}}\nspec: {containers: [{name: a, image: a}]}";
+    write(&folder.join("templates/pod.yaml"), pod.as_bytes());
+    assert_eq!(once(&folder, 0)["objects"], 4);
+}
+
+#[test]
+fn the_first_render_sees_the_charts_crds_and_only_its_own_namespace() {
+    let kite = r#"{{ if .Capabilities.APIVersions.Has "example.com/v1/Kite" }}
+apiVersion: example.com/v1
+kind: Kite
+metadata: {name: "of-{{ range (lookup "v1" "ServiceAccount" "" "").items }}{{ .metadata.namespace }}-{{ end }}only"}
+{{ end }}"#;
+    let dir = tempfile::tempdir().unwrap();
+    let folder = chart(dir.path(), "web", &[("crds/kite.yaml", CRD), ("templates/kite.yaml", kite)]);
+    let (plan, _) = run("plan", &folder, &[], 3);
+    assert!(plan.contains("of-default-only"), "{plan}");
+}
+
+#[test]
+fn a_cluster_scoped_delete_hook_is_applied() {
+    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\n\
+                metadata: {name: cleanup, annotations: {helm.sh/hook: post-delete}}";
+    let dir = tempfile::tempdir().unwrap();
+    let summary = once(&chart(dir.path(), "web", &[("templates/role.yaml", role)]), 0);
+    assert_eq!(summary["kept"], json!(["ClusterRole.rbac.authorization.k8s.io cleanup (Helm hook)"]));
 }

@@ -62,7 +62,9 @@ impl Run<'_> {
     /// and of the host are left out. What was rendered has been looked at when the plan was made, and so have the hooks
     /// in the removal of a module.
     async fn disbelieved(&self, hook: &HelmHook) -> Result<Option<&'static str>, ReleaseError> {
-        if !matches!(self.plan.action, ReleaseAction::Uninstall | ReleaseAction::Test) {
+        let is_verified = self.cluster.verified_hooks.as_ref().is_some_and(|it| it.contains(&hook.object))
+            && ObjectRef::of(&hook.object).is_ok_and(|named| named == hook.target);
+        if is_verified || !matches!(self.plan.action, ReleaseAction::Uninstall | ReleaseAction::Test) {
             return Ok(None);
         }
         let target = &hook.target;

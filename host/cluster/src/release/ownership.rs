@@ -61,6 +61,12 @@ pub(crate) fn foreign_owner(
     None
 }
 
+/// Whose a live object is that a record lists for deletion. No grant is asked for a deletion, so outside of its namespace an
+/// application deletes only what it has applied itself: Helm's marks are not enough.
+pub(crate) fn owner_before_deletion(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
+    foreign_owner(application, target, live, application.is_module() || target.namespace == application.namespace())
+}
+
 /// Whose a live object is that belongs to nobody in particular, if somebody claims it: another application, or the host.
 pub(crate) fn claimed_by(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
     if belongs_to_host(application, target, live).is_some() {

@@ -5,7 +5,7 @@ use barbless_domain::operation::Propagation;
 use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
-use super::ownership::foreign_owner;
+use super::ownership::{foreign_owner, owner_before_deletion};
 use super::waiter::Goal;
 use super::{Ended, Progress, ReleaseError, Run};
 use crate::error::Error;
@@ -14,7 +14,7 @@ use crate::request::{Target, metadata};
 impl Run<'_> {
     /// Deletes an object that an earlier apply left, if it is still ours and nothing keeps it.
     pub(super) async fn delete(&self, target: &ObjectRef, propagation: Propagation) -> Result<Ended, ReleaseError> {
-        self.delete_if(target, propagation, |live| match foreign_owner(self.application(), target, live, true) {
+        self.delete_if(target, propagation, |live| match owner_before_deletion(self.application(), target, live) {
             Some(owner) => Some(format!("it belongs to {owner}")),
             None if is_kept(live) => Some("its resource policy keeps it".to_owned()),
             None => None,

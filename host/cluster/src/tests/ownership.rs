@@ -80,3 +80,17 @@ async fn an_object_of_anyone_is_made_anew_by_the_release_that_created_it() {
         }
     }
 }
+
+#[test]
+fn helms_marks_allow_no_deletion_outside_the_namespace() {
+    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    for (namespace, is_deleted) in [("shop", true), ("kube-system", false), ("", false)] {
+        let live = serde_json::json!({"apiVersion": "example.com/v1", "kind": "Kite", "metadata": {
+            "name": "a", "namespace": namespace, "labels": {"app.kubernetes.io/managed-by": "Helm"},
+            "annotations": {"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"},
+        }});
+        let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
+        assert_eq!(crate::release::foreign_owner(&application, &target, &live, true), None);
+        assert_eq!(crate::release::owner_before_deletion(&application, &target, &live).is_none(), is_deleted);
+    }
+}

@@ -73,7 +73,10 @@ impl MissingPermission {
     fn of(wanted: &Wanted<'_>, grant: &Grant, source: &str) -> Option<Self> {
         (!wanted.is_in(grant)).then(|| Self {
             reason: "NotGranted",
-            message: format!("{source}: {wanted} is not granted"),
+            message: match wanted.place {
+                Place::Cluster => format!("{source}: {wanted} is not granted (the kind is cluster-scoped)"),
+                _ => format!("{source}: {wanted} is not granted"),
+            },
             permission: wanted.permission(grant),
         })
     }

@@ -342,6 +342,7 @@ fn owners_are_well_formed_and_finalizers_have_a_domain() {
         ("foreground deletion", finalizer("foregroundDeletion"), "BadFinalizer"),
         ("orphaning", finalizer("orphan"), "BadFinalizer"),
         ("a finalizer of the platform", finalizer("application.deckhouse.io/x"), "BadFinalizer"),
+        ("a finalizer of a module's controller", finalizer("storage.deckhouse.io/x"), "Allow"),
         ("a finalizer of the host", finalizer("barbless.dev/x"), "BadFinalizer"),
         ("a finalizer without name", finalizer("example.com/"), "BadFinalizer"),
         ("a finalizer that is no text", json!({"finalizers": [1]}), "BadFinalizer"),

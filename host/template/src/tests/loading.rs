@@ -100,3 +100,20 @@ fn identical_partials_keep_their_own_file_names() {
     assert_eq!(render("{{ include `p/templates/_p` . }}{{ include `p/charts/s/templates/_p` . }}").unwrap(), "ownown");
     assert!(render("{{ include `d` . }}").unwrap_err().helm().contains("p/templates/_p:1"));
 }
+
+#[test]
+fn subcharts_that_are_left_out_draw_no_random_values() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a{{ randNumeric 9 }}}";
+    let all = [
+        ("templates/a.yaml", secret),
+        ("charts/db/Chart.yaml", "name: db\nversion: 1.0.0"),
+        ("charts/db/templates/a.yaml", secret),
+    ];
+    let output = |files: &[(&str, &str)], only_library_subcharts| {
+        let files = crate::Files(files.iter().map(|(path, text)| ((*path).into(), (*text).into())).collect());
+        let options = crate::Options { only_library_subcharts, ..Default::default() };
+        crate::render_with(&crate::Input::first(&files, "a", "b"), &options).unwrap().output
+    };
+    assert_eq!(output(&all, true), output(&all[..1], false));
+    assert_ne!(output(&all, true), output(&all, false));
+}

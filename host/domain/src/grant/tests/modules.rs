@@ -48,7 +48,12 @@ fn a_module_reaches_the_namespaces_of_its_grant_and_that_of_the_operator_by_name
     for &(patterns, namespace, expected) in rows {
         let secret = target("v1", "Secret", namespace, "x");
         assert_eq!(answers(&module(), &within(patterns), &secret), [expected; 3], "{patterns:?} {namespace}");
-        assert_eq!(answers(&app(), &within(patterns), &secret), ["ForeignNamespace", "ForeignNamespace", "NotGranted"]);
+        // Only the templates of an application leave its namespace, and only for one that is named.
+        let of_application = match patterns.contains(&namespace) {
+            true => ["ForeignNamespace", "Allow", "Allow"],
+            false => ["ForeignNamespace", "ForeignNamespace", "NotGranted"],
+        };
+        assert_eq!(answers(&app(), &within(patterns), &secret), of_application);
     }
     let astray = target("v1", "Secret", "d8-x/../operator", "x");
     assert_eq!(answers(&module(), &within(&["d8-*"]), &astray), ["BadNamespace", "BadNamespace", "NotGranted"]);
