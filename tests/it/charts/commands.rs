@@ -10,7 +10,9 @@ use crate::world::component;
 
 const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: kites.example.com}\n\
                spec: {group: example.com, scope: Namespaced, names: {kind: Kite, plural: kites}, \
-               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}";
+               versions: [{name: v1, served: true, storage: true, schema: \
+               {openAPIV3Schema: {type: object, properties: {spec: \
+               {type: object, additionalProperties: true, properties: {a: {type: string, pattern: '[^[]'}}}}}}}]}";
 
 /// Checks the exit code, and returns standard output and standard error.
 fn run(command: &str, package: &Path, flags: &[&str], code: i32) -> (String, String) {
@@ -95,7 +97,9 @@ fn what_helm_leaves_is_kept_and_anything_else_fails() {
     }});
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: init, annotations: {helm.sh/hook: post-install}}\n\
                spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}";
-    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, annotations: {helm.sh/resource-policy: keep}}";
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, annotations: {helm.sh/resource-policy: keep}}\n---\n\
+                  apiVersion: v1\nkind: Secret\n\
+                  metadata: {name: t, annotations: {helm.sh/resource-policy: keep, helm.sh/hook: 'pre-install,post-delete'}}";
     let objects = [&set.to_string(), job, secret].join("\n---\n");
     let dir = tempfile::tempdir().unwrap();
     let folder = chart(dir.path(), "web", &[("templates/all.yaml", &objects), ("crds/kite.yaml", CRD)]);

@@ -2,7 +2,9 @@
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{DeletePolicy, HelmHook, ReleaseAction, StepId, belongs_to_host, is_permanent};
+use barbless_domain::release::{
+    DeletePolicy, Directives, HelmHook, Ownership, ReleaseAction, StepId, belongs_to_host, is_kept, is_permanent,
+};
 
 use super::deploy::Moment;
 use super::ownership::{foreign_owner, with_creator};
@@ -10,6 +12,11 @@ use super::waiter::{Verdict, outcome};
 use super::{Ended, Foreign, ReleaseError, Run};
 use crate::error::Error;
 use crate::request::metadata;
+
+/// A hook such as a Secret, which `helm.sh/resource-policy: keep` protects from being recreated, is updated instead.
+fn is_updated_in_place(hook: &HelmHook, live: &serde_json::Value) -> bool {
+    !hook.runs_once() && is_kept(live) && Directives::of(live).ownership == Ownership::Release
+}
 
 impl Run<'_> {
     /// Applies the object of a hook, after what an earlier run left of it is gone.
@@ -36,7 +43,7 @@ impl Run<'_> {
             let has_failed = hook.runs_once()
                 && hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
                 && matches!(outcome(live), Verdict::Failed(_));
-            if hook.is_made_anew() || has_failed {
+            if (hook.is_made_anew() && !is_updated_in_place(hook, live)) || has_failed {
                 self.delete_and_wait(step, target, live).await?;
                 before = None;
             }

@@ -62,7 +62,7 @@ pub(crate) fn check_schema(schema: &Value, path: &str, root: bool, causes: &mut 
     if root && kind != "object" {
         causes.push(Cause::invalid(format!("{path}.type"), &json!(kind), "must be object at the root"));
     }
-    if map.contains_key("properties") && map.contains_key("additionalProperties") {
+    if map.contains_key("properties") && map.get("additionalProperties").is_some_and(|it| *it != true) {
         let why = "additionalProperties and properties are mutual exclusive";
         causes.push(Cause::forbidden(format!("{path}.additionalProperties"), why));
     }
