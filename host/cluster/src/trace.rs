@@ -79,7 +79,31 @@ impl Written<'_> {
             }
             Some(Subresource::Scale) => part(found, "/spec/replicas") == part(self.after, "/spec/replicas"),
         };
-        is_same && is_written_by(found, manager)
+        is_same && (is_written_by(found, manager) || self.is_removal_in(found))
+    }
+
+    /// A write that only removes fields leaves no manager in `managedFields`, so its exact result is the only evidence.
+    fn is_removal_in(&self, found: &Value) -> bool {
+        let [before, after, found] = [self.before, self.after, found].map(|object| {
+            let mut object = object.clone();
+            if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+                metadata.retain(|key, _| !matches!(key.as_str(), "resourceVersion" | "managedFields" | "generation"));
+            }
+            object
+        });
+        is_subset(&after, &before) && has(&found, &after) && has(&after, &found)
+    }
+}
+
+/// Whether a document is another one with keys or list items removed.
+fn is_subset(part: &Value, whole: &Value) -> bool {
+    match (part, whole) {
+        (Value::Object(part), Value::Object(_)) => part.iter().all(|(key, value)| is_subset(value, &whole[key])),
+        (Value::Array(part), Value::Array(whole)) => {
+            let mut rest = whole.iter();
+            part.iter().all(|item| rest.any(|other| is_subset(item, other)))
+        }
+        _ => part == whole,
     }
 }
 

@@ -197,3 +197,19 @@ async fn an_object_with_nothing_but_a_name_is_known_as_ours_too() {
     assert_eq!(create().await, OperationResult::Done);
     assert!(matches!(create().await, OperationResult::Failed { .. }), "it is there, and nothing is in doubt");
 }
+
+#[tokio::test]
+async fn a_removal_whose_answer_is_lost_is_done_once() {
+    let (devcluster, cluster) = start(false).await;
+    let mut object = config_map("c", json!({"n": "1"}));
+    object["metadata"]["finalizers"] = json!(["example.com/a", "example.com/b"]);
+    cluster.put(object).await;
+    for path in ["/data/n", "/metadata/finalizers/0"] {
+        devcluster.inject(lost_answer(0));
+        let patch = json!([{"op": "remove", "path": path}]);
+        assert_eq!(perform(&cluster, Action::JsonPatch { patch }, "c").await, OperationResult::Done, "{path}");
+        devcluster.heal();
+    }
+    let live = cluster.read(&at("c")).await.expect("an object");
+    assert_eq!(live["metadata"]["finalizers"], json!(["example.com/b"]));
+}
