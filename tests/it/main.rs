@@ -22,6 +22,7 @@ mod plan;
 mod release;
 mod restart;
 mod runs;
+mod safety;
 mod target;
 mod targets;
 mod world;

@@ -1,0 +1,1 @@
+//! Ordinary mistakes neither destroy data nor reveal secrets.
