@@ -113,9 +113,11 @@ impl Cluster {
     /// Applies the definitions of the custom resources and waits until they are established.
     ///
     /// # Errors
-    /// If the API server refuses, does not answer, or does not establish them within a minute.
+    /// If the API server refuses, does not answer, or does not establish them within a minute. With the reason `ForeignCRD`,
+    /// before any write, if another product owns one of them.
     pub async fn establish_crds(&self) -> Result<(), Error> {
         let work = async {
+            self.check_crd_owners().await?;
             for definition in crds() {
                 self.establish(&definition).await?;
             }

@@ -10,12 +10,14 @@ use std::time::Instant;
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::Gvk;
+use futures::FutureExt as _;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{APIResource, APIResourceList};
 use kube::core::ApiResource;
 
 use crate::error::Error;
 use crate::limits::{DISCOVERY_ENTRIES, DISCOVERY_HIT, DISCOVERY_MISS};
 use crate::request::answered;
+use crate::{Capabilities, Cluster};
 
 /// A kind that is served.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,30 +66,30 @@ pub(crate) struct Discovery {
     /// One question at a time for each group version: many watches of one unserved kind ask once, and nobody waits for
     /// an answer about another group.
     asking: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
-    /// Everything that is served, and when that was found.
-    everything: Mutex<Option<(Instant, Vec<String>)>>,
+    /// Everything that is served, and when that was found. Without a time it is only the fallback for failed groups.
+    everything: Mutex<(Option<Instant>, Arc<Capabilities>)>,
 }
 
 impl Discovery {
-    /// Everything that is served, as `ask` finds it. That takes a request for each group version and every rendering wants
-    /// it, so the answer is believed as long as a miss is.
-    pub(crate) async fn everything(
+    /// Everything that is served, as `ask` finds it given the previous answer. It is cached as long as a miss is.
+    pub(crate) async fn everything<F: Future<Output = Result<Capabilities, Error>>>(
         &self,
-        ask: impl Future<Output = Result<Vec<String>, Error>>,
-    ) -> Result<Vec<String>, Error> {
+        ask: impl FnOnce(Arc<Capabilities>) -> F,
+    ) -> Result<Arc<Capabilities>, Error> {
         let kept = || self.everything.lock().unwrap_or_else(PoisonError::into_inner);
         let turn = self.turn("*");
         let _asking = tokio::time::timeout(TURN, turn.lock()).await;
-        if let Some((_, served)) = kept().as_ref().filter(|(found, _)| found.elapsed() < DISCOVERY_MISS) {
-            return Ok(served.clone());
+        let (found, previous) = kept().clone();
+        if found.is_some_and(|found| found.elapsed() < DISCOVERY_MISS) {
+            return Ok(previous);
         }
-        let served = ask.await?;
-        *kept() = Some((Instant::now(), served.clone()));
+        let served = Arc::new(ask(previous).await?);
+        *kept() = (Some(Instant::now()), Arc::clone(&served));
         Ok(served)
     }
 
     /// Looks a kind up.
-    pub(crate) async fn resolve(&self, client: &kube::Client, gvk: &Gvk) -> Result<Resource, Error> {
+    pub(crate) async fn resolve(&self, cluster: &Cluster, gvk: &Gvk) -> Result<Resource, Error> {
         let api_version = gvk.api_version();
         let missing = || Error::KindNotServed { gvk: gvk.clone() };
         if let Some(known) = self.known(&api_version, &gvk.kind) {
@@ -99,12 +101,15 @@ impl Discovery {
         if let Some(known) = self.known(&api_version, &gvk.kind) {
             return known.ok_or_else(missing);
         }
-        let kinds = match kinds_of(client, &api_version).await {
+        let kinds = match kinds_of(cluster.client(), &api_version).await {
             Ok(list) => by_kind(gvk, list.resources),
             // The group version is not served at all; remembered like a kind that is missing in it.
             Err(error) if error.is_not_found() => BTreeMap::new(),
             Err(error) => return Err(error),
         };
+        if kinds.is_empty() {
+            cluster.confirm_unserved(&api_version).boxed().await?;
+        }
         let found = kinds.get(&gvk.kind).cloned();
         let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
         if entries.len() >= DISCOVERY_ENTRIES {
@@ -148,7 +153,7 @@ impl Discovery {
 
     /// Forgets everything: definitions of kinds were just applied.
     pub(crate) fn forget(&self) {
-        *self.everything.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        self.everything.lock().unwrap_or_else(PoisonError::into_inner).0 = None;
         self.entries.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 }

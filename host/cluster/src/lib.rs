@@ -11,8 +11,10 @@ use std::sync::{Arc, OnceLock};
 use barbless_domain::identity::Gvk;
 
 mod application;
+mod capabilities;
 mod catalogue;
 pub mod crd;
+mod crd_owner;
 mod diagnosis;
 mod discovery;
 mod error;
@@ -39,6 +41,7 @@ mod webhooks;
 mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
+pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
 pub use diagnosis::LeaseHolder;
 pub use discovery::Resource;
@@ -52,7 +55,7 @@ pub use perform::{Jq, JqFailure};
 pub use preview::{Foreseen, ForeseenOperation, Outlook, Role, SettledField, harmless};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
-    adopt_fields, helm_marks,
+    SuspendedRelease, adopt_fields, helm_marks,
 };
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
@@ -124,7 +127,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::KindNotServed`], or if the API server refuses or does not answer.
     pub async fn resolve(&self, gvk: &Gvk) -> Result<Resource, Error> {
-        self.inner.discovery.resolve(&self.inner.client, gvk).await
+        self.inner.discovery.resolve(self, gvk).await
     }
 
     /// What is known about kinds.

@@ -8,7 +8,6 @@ use futures::{StreamExt, TryStreamExt};
 use serde_json::{Value, json};
 
 use crate::Cluster;
-use crate::discovery::kinds_of;
 use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::request::{Target, answered};
@@ -25,45 +24,9 @@ impl Cluster {
     /// What the cluster serves: `v1`, `apps/v1`, and with kinds `v1/Pod`, `apps/v1/Deployment`. Sorted.
     ///
     /// # Errors
-    /// If the API server refuses or does not answer. A group whose own server is down is left out.
+    /// If the API server refuses or does not answer. A group whose own server is down keeps its last known kinds.
     pub async fn served_versions(&self) -> Result<Vec<String>, Error> {
-        self.discovery().everything(Box::pin(self.discover_versions())).await
-    }
-
-    async fn discover_versions(&self) -> Result<Vec<String>, Error> {
-        let mut versions = BTreeSet::new();
-        for (api_version, kinds) in self.served_kinds().await? {
-            versions.extend(kinds.iter().map(|kind| format!("{api_version}/{}", kind.0)));
-            versions.insert(api_version);
-        }
-        Ok(versions.into_iter().collect())
-    }
-
-    /// Group versions with their kinds; of a kind, whether it can be listed.
-    async fn served_kinds(&self) -> Result<Vec<(String, Vec<(String, bool)>)>, Error> {
-        let core = answered("discover", "API versions", self.client().list_core_api_versions()).await?;
-        let groups = answered("discover", "API groups", self.client().list_api_groups()).await?;
-        let of_groups = groups.groups.into_iter().flat_map(|group| group.versions).map(|version| version.group_version);
-        let api_versions: Vec<String> = core.versions.into_iter().chain(of_groups).collect();
-        let served = futures::stream::iter(api_versions)
-            .map(|api_version| async move {
-                match kinds_of(self.client(), &api_version).await {
-                    Ok(list) => {
-                        let whole = list.resources.into_iter().filter(|resource| !resource.name.contains('/'));
-                        let kinds = whole.map(|it| (it.kind, it.verbs.iter().any(|verb| verb == "list"))).collect();
-                        Some((api_version, kinds))
-                    }
-                    Err(error) => {
-                        tracing::warn!(api_version, error = error.chain(), "a group version cannot be discovered");
-                        None
-                    }
-                }
-            })
-            .buffered(PARALLEL)
-            .filter_map(|served| async move { served })
-            .collect()
-            .await;
-        Ok(served)
+        Ok(Vec::from_iter(self.capabilities().await?.api_versions()))
     }
 
     /// Every object of the cluster, each once. For small clusters: everything is listed.
@@ -73,9 +36,15 @@ impl Cluster {
     pub async fn list_everything(&self) -> Result<Vec<ObjectRef>, Error> {
         let mut kinds = Vec::new();
         let mut known = BTreeSet::new();
-        for (api_version, served) in self.served_kinds().await? {
-            for (kind, listed) in served {
-                let Ok(gvk) = Gvk::parse(&api_version, &kind) else { continue };
+        self.forget_kinds();
+        let capabilities = self.capabilities().await?;
+        let mut available =
+            Vec::from_iter(capabilities.versions.iter().filter(|(it, _)| !capabilities.failed.contains(*it)));
+        // The core group first.
+        available.sort_by_key(|(api_version, _)| api_version.contains('/'));
+        for (api_version, served) in available {
+            for (kind, &listed) in served {
+                let Ok(gvk) = Gvk::parse(api_version, kind) else { continue };
                 // Other versions of a group show the same objects, and Events are in two groups.
                 let same = if kind == "Event" { "Event".to_owned() } else { format!("{}/{kind}", gvk.group) };
                 if listed && known.insert(same) {

@@ -234,7 +234,11 @@ async fn kinds_are_resolved_with_scope_and_subresources() {
         let error = cluster.resolve(&gvk("example.org/v1", "Widget")).await.expect_err("not served");
         assert_eq!(error.reason(), "KindNotServed");
     }
-    assert_eq!(devcluster.request_count(), before + 1, "a miss is remembered for a while");
+    assert_eq!(
+        devcluster.request_count(),
+        before + 2,
+        "a miss is checked against the list of groups, and remembered for a while"
+    );
 }
 
 /// Stands for an evaluator: a program is what `.data.k` becomes, and an empty one an error.
