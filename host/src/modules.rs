@@ -30,6 +30,8 @@ pub struct Modules {
     policy: Policy,
     graph: Arc<Graph>,
     packages: BTreeMap<ModuleId, (ApplicationId, Arc<Package>)>,
+    /// See [`Folder::doubtful_defaults`].
+    pub(crate) doubtful_defaults: BTreeMap<String, String>,
     /// Held for one step or one look.
     running: Mutex<Option<Running>>,
     /// Whether applications wait; nothing until it is known what the modules provide.
@@ -62,8 +64,16 @@ impl Modules {
             })?;
             by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
         }
-        let (running, paused) = Default::default();
-        Ok(Self { namespace: namespace.to_owned(), policy, graph: Arc::new(graph), packages: by_id, running, paused })
+        let (doubtful_defaults, running, paused) = Default::default();
+        Ok(Self {
+            namespace: namespace.to_owned(),
+            policy,
+            graph: Arc::new(graph),
+            packages: by_id,
+            doubtful_defaults,
+            running,
+            paused,
+        })
     }
 
     /// The namespace that all modules share.

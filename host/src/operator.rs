@@ -28,6 +28,7 @@ mod fleet;
 mod probes;
 mod supervisor;
 mod surroundings;
+mod waiting;
 mod webhooks;
 
 pub use config::Config;
@@ -129,7 +130,8 @@ impl Operator {
         let metrics = Metrics::default();
         let probes = probes::Probes::start(config.listen, &metrics).await?;
         let cluster = Cluster::new(metrics.process().metered(&client));
-        let fleet = Fleet::new(surroundings::first(&cluster, &config).await?);
+        let configuration = surroundings::first(&cluster, &config).await?;
+        let fleet = Fleet::new(configuration, surroundings::unlisted_modules(&cluster, &config).await);
         let runs = match &config.data_dir {
             Some(dir) => RunLog::open(dir).map_err(|error| {
                 Report::of("DataDirUnusable", &error).hint("give each operator a --data-dir of its own")

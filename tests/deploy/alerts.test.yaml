@@ -32,6 +32,7 @@ tests:
       - {series: 'barbless_application_info{application="a.suspended",state="Suspended"}', values: 1x70}
       - {series: 'barbless_application_info{application="a.updating",state="Updating"}', values: 1x70}
       - {series: 'barbless_application_info{application="a.deleting",state="Deleting"}', values: 1x70}
+      - {series: 'barbless_application_condition{application="a.frozen",type="Frozen",status="True"}', values: 1x70}
       - {series: 'deckhouse_application_maintenance{application="a.b"}', values: 1x70}
       - {series: 'barbless_queue_failures{application="a.b",queue="a.b"}', values: 0+1x70}
       - {series: 'barbless_queue_failures{queue="main"}', values: 0+1x70}
@@ -45,6 +46,7 @@ tests:
           - {labels: '{alertname="BarblessCertificateExpiring"}', value: 1}
           - {labels: '{alertname="ApplicationDegraded",application="a.failed"}', value: 1}
           - {labels: '{alertname="ApplicationSuspended",application="a.suspended"}', value: 1}
+          - {labels: '{alertname="ApplicationFrozen",application="a.frozen"}', value: 1}
           - {labels: '{alertname="ApplicationRolloutStuck",application="a.updating"}', value: 1}
           - {labels: '{alertname="ApplicationDeletionStuck",application="a.deleting"}', value: 1}
           - {labels: '{alertname="ApplicationIsInMaintenanceMode",application="a.b"}', value: 1}

@@ -23,7 +23,7 @@ use crate::operator::{Operating, Stage, condition, eventually};
 use crate::world::component;
 
 /// A module of the default bundle with the ConfigMap `<name>` and no hooks; `more` is added to its `module.yaml`.
-fn module(name: &str, more: &str) -> PackageSource {
+pub(crate) fn module(name: &str, more: &str) -> PackageSource {
     let bundle = "accessibility: {editions: {_default: {available: true, enabledInBundles: [Default]}}}";
     let config = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name},
@@ -34,7 +34,7 @@ fn module(name: &str, more: &str) -> PackageSource {
         .with("templates/config.yaml", &config.to_string())
 }
 
-fn with_settings(source: PackageSource) -> PackageSource {
+pub(crate) fn with_settings(source: PackageSource) -> PackageSource {
     let settings = json!({"type": "object", "properties": {
         "word": {"type": "string", "default": "hello"}, "fails": {"type": "boolean"}, "most": {"type": "integer"},
     }});
@@ -42,7 +42,7 @@ fn with_settings(source: PackageSource) -> PackageSource {
 }
 
 /// The same with a component of `tests/guests`; `bindings` are hooks of it, each with a configuration of shell-operator.
-fn with_guest(mut source: PackageSource, guest: &str, bindings: &[(&str, &str)]) -> PackageSource {
+pub(crate) fn with_guest(mut source: PackageSource, guest: &str, bindings: &[(&str, &str)]) -> PackageSource {
     source.insert(&format!("hooks/{guest}.wasm"), component(&format!("tests/guests/{guest}.wasm"))).unwrap();
     bindings.iter().fold(source, |source, (hook, keys)| {
         source.with(&format!("hooks/bindings/{hook}.yaml"), &format!("{{configVersion: v1, {keys}}}"))
@@ -51,16 +51,16 @@ fn with_guest(mut source: PackageSource, guest: &str, bindings: &[(&str, &str)])
 
 /// A cluster and a folder of modules, which get all that they ask for. Their names are the same in all tests, so on a real
 /// control plane one site follows the other.
-struct Site {
-    stage: Stage,
+pub(crate) struct Site {
+    pub(crate) stage: Stage,
 }
 
 impl Site {
-    async fn new() -> Self {
+    pub(crate) async fn new() -> Self {
         Self::on(crate::target::Target::start(barbless_devcluster::Config::default()).await).await
     }
 
-    async fn on(api: crate::target::Target) -> Self {
+    pub(crate) async fn on(api: crate::target::Target) -> Self {
         let site = Self { stage: Stage::on(api).await };
         site.stage.api.alone().await;
         for plural in ["moduleconfigs", "modules"] {
@@ -72,16 +72,16 @@ impl Site {
     }
 
     /// The namespace that the modules share.
-    fn namespace(&self) -> String {
+    pub(crate) fn namespace(&self) -> String {
         format!("{}-modules", self.stage.api.namespace())
     }
 
-    fn grant(&self, grants: &Value) {
+    pub(crate) fn grant(&self, grants: &Value) {
         self.stage.configure(&json!({}), grants);
     }
 
     /// Writes `modules/<name>`, `global-hooks` or `modules` of the platform.
-    fn put(&self, folder: &str, source: &PackageSource) {
+    pub(crate) fn put(&self, folder: &str, source: &PackageSource) {
         for (path, bytes) in source.iter() {
             let path = self.stage.path("platform").join(folder).join(path);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -90,28 +90,28 @@ impl Site {
     }
 
     /// Starts an operator on the platform as it is now.
-    async fn operator(&self, flags: &[&str]) -> Operating {
+    pub(crate) async fn operator(&self, flags: &[&str]) -> Operating {
         let modules = format!("--modules={}", self.stage.path("platform").display());
         self.stage.operator(&[&[&modules, "--module-retry-first=1s", "--module-retry-max=2s"], flags].concat()).await
     }
 
     /// Sends a request about `modules/x` or the like. A patch is a merge patch.
-    async fn send(&self, method: &str, object: &str, body: &Value) -> kube::Result<Value> {
+    pub(crate) async fn send(&self, method: &str, object: &str, body: &Value) -> kube::Result<Value> {
         self.stage.request(method, &format!("/apis/deckhouse.io/v1alpha1/{object}"), body).await
     }
 
     /// Applies an object; in the namespace of the modules if it names none.
-    async fn apply(&self, object: Value) {
+    pub(crate) async fn apply(&self, object: Value) {
         self.stage.cluster.apply_object("test", &self.namespace(), &object).await.unwrap();
     }
 
     /// Gives the ModuleConfig of a module this spec.
-    async fn configure(&self, name: &str, spec: Value) {
+    pub(crate) async fn configure(&self, name: &str, spec: Value) {
         self.apply(json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "ModuleConfig", "metadata": {"name": name}, "spec": spec})).await;
     }
 
     /// Waits until this holds of an object; one that is not there is null.
-    async fn until(&self, gvk: Gvk, namespace: &str, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) async fn until(&self, gvk: Gvk, namespace: &str, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
         let target = ObjectRef { gvk, namespace: namespace.to_owned(), name: name.to_owned() };
         eventually(&target.to_string(), async || {
             let object = self.stage.cluster.get(&target).await.unwrap().unwrap_or_default();
@@ -121,29 +121,29 @@ impl Site {
     }
 
     /// Waits until a Module has a condition as `Status/Reason`; gives the message of its summary.
-    async fn has(&self, name: &str, kind: &str, value: &str) -> String {
+    pub(crate) async fn has(&self, name: &str, kind: &str, value: &str) -> String {
         let module = self.until(crd::gvk("Module"), "", name, |it| condition(it, kind) == value).await;
         module["status"]["summary"]["message"].as_str().unwrap_or_default().to_owned()
     }
 
-    async fn ready(&self, name: &str) {
+    pub(crate) async fn ready(&self, name: &str) {
         self.has(name, "Ready", "True/Ready").await;
     }
 
     /// Gives why.
-    async fn disabled(&self, name: &str) -> String {
+    pub(crate) async fn disabled(&self, name: &str) -> String {
         self.has(name, "Ready", "False/Disabled").await
     }
 
     /// Waits until the ConfigMap of a [`module`] has this in its data; null once there is none.
-    async fn shows(&self, name: &str, key: &str, value: Value) {
+    pub(crate) async fn shows(&self, name: &str, key: &str, value: Value) {
         self.until(Gvk::parse("v1", "ConfigMap").unwrap(), &self.namespace(), name, |it| it["data"][key] == value)
             .await;
     }
 }
 
 /// Waits until the queues of the scheduler are empty.
-async fn converged(operator: &Operating) {
+pub(crate) async fn converged(operator: &Operating) {
     let modules = operator.shared.modules().unwrap();
     eventually("the converge", async || match modules.scheduler(Scheduler::is_idle) {
         Some(true) => Ok(()),

@@ -24,6 +24,10 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "counts every write; where a server is slow there are signs of life of the operation beside",
     ),
     ("operator::observability::", "are about what the process tells, not about the API"),
+    (
+        "safety::mistakes::a_static_list_does_not_disable_the_modules_of_a_forgotten_folder",
+        "its operator watches all namespaces",
+    ),
     ("runs::", "are about what is kept of runs, not about the API"),
 ];
 

@@ -341,7 +341,7 @@ spec:
                     type: string
                   state:
                     default: ""
-                    description: One of Pending, Failed, Updating, Ready, Degraded, Suspended, Deleting.
+                    description: One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
                     type: string
                   tip:
                     default: ""
@@ -1013,7 +1013,7 @@ spec:
                     type: string
                   state:
                     default: ""
-                    description: One of Pending, Failed, Updating, Ready, Degraded, Suspended, Deleting.
+                    description: One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
                     type: string
                   tip:
                     default: ""

@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: '{{ $labels.application }} has lost a requirement and was uninstalled.'
           description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
+      - alert: ApplicationFrozen
+        expr: max by (application) (barbless_application_condition{type="Frozen",status="True"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.application }} is not reconciled because a requirement is unknown.'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationRolloutStuck
         expr: max by (application) (barbless_application_info{state=~"Pending|Updating"})
         for: 45m

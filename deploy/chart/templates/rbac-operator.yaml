@@ -28,6 +28,8 @@ rules:
   - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get]}
   {{- else }}
   - {apiGroups: [deckhouse.io], resources: [packagerepositories], verbs: [patch]}
+  # To notice installed modules after a start without --modules.
+  - {apiGroups: [deckhouse.io], resources: [modules], verbs: [list]}
   - apiGroups: [deckhouse.io]
     resources: [applicationpackages, applicationpackageversions]
     verbs: [get, list, watch, create, patch, delete]

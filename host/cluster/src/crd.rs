@@ -344,7 +344,7 @@ pub struct CurrentVersion {
 /// The state in words.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Summary {
-    /// One of Pending, Failed, Updating, Ready, Degraded, Suspended, Deleting.
+    /// One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
     #[serde(default)]
     pub state: String,
     /// Why.

@@ -10,7 +10,7 @@ use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::dns_label;
 use crate::package::Problem;
 use crate::package::document::{Document, join};
-use crate::requirement::Platform;
+use crate::requirement::{AbsentModules, Platform};
 
 #[cfg(test)]
 mod tests;
@@ -26,6 +26,8 @@ pub struct Configuration {
     /// The platform, without what only the cluster knows.
     pub platform: Platform,
     grants: Vec<Rule>,
+    /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
+    removed_modules: Option<BTreeSet<String>>,
 }
 
 /// What one application is trusted with. The default is every interface, none of which reaches the cluster, and no
@@ -69,7 +71,7 @@ struct File {
 #[serde(default, deny_unknown_fields, expecting = "an object")]
 struct PlatformSection {
     version: Option<String>,
-    modules: BTreeMap<String, String>,
+    modules: Option<BTreeMap<String, String>>,
     values: Map<String, Value>,
 }
 
@@ -107,7 +109,8 @@ impl Configuration {
             Platform::parse_platform_version(text).map_err(|bad| reading.refuse(pointer, &bad.why)).ok()
         };
         let deckhouse_version = section.version.and_then(|text| version("/platform/version", &text));
-        let modules = section.modules.into_iter().filter_map(|(name, text)| {
+        let removed_modules = section.modules.is_some().then(BTreeSet::new);
+        let modules = section.modules.into_iter().flatten().filter_map(|(name, text)| {
             version(&join("/platform/modules", &name), &text).map(|version| (name, version))
         });
         let platform =
@@ -128,7 +131,22 @@ impl Configuration {
             }
             grants.push(rule);
         }
-        if reading.problems.is_empty() { Ok(Self { platform, grants }) } else { Err(reading.problems) }
+        if reading.problems.is_empty() { Ok(Self { platform, grants, removed_modules }) } else { Err(reading.problems) }
+    }
+
+    /// Records which entries of `platform.modules` were removed since the previous configuration.
+    pub fn track_removed_modules(&mut self, previous: &Self) {
+        if let Some(removed) = &mut self.removed_modules {
+            let earlier = previous.platform.modules.keys().chain(previous.removed_modules.iter().flatten());
+            removed.extend(earlier.filter(|name| !self.platform.modules.contains_key(*name)).cloned());
+        }
+    }
+
+    /// What `platform.modules` says about the names that it lacks, if it is the only source of modules.
+    #[must_use]
+    pub fn absent_modules(&self) -> AbsentModules {
+        let listed = |disabled| AbsentModules { disabled, ..AbsentModules::all_disabled() };
+        self.removed_modules.clone().map(listed).unwrap_or_default()
     }
 
     /// What the first rule that matches says of an application.

@@ -7,7 +7,7 @@
 //! critical module of lower weight; dependants are deleted first; a module has one turn at a time; a module that fails holds
 //! up only those that come after it by these rules; nothing is tried again without a back-off or news.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use semver::Version;
@@ -23,7 +23,9 @@ mod decision;
 mod graph;
 mod inspect;
 mod phases;
+mod restart;
 mod task;
+mod unknown;
 mod work;
 
 use decision::{Decision, SWITCHED_OFF, Verdict};
@@ -143,6 +145,10 @@ pub struct Scheduler {
     platform: Option<Arc<Platform>>,
     /// Modules of it of which it was not known whether they are enabled.
     doubtful: Vec<String>,
+    /// The modules that it found explicitly disabled.
+    disabled: BTreeSet<String>,
+    /// Explicitly disabled modules that are not in the graph.
+    disabled_external: BTreeSet<String>,
     /// An earlier process has written the global values down.
     inherited: bool,
     /// Converges in a row for [`Reason::AfterAllValuesChanged`].
@@ -164,6 +170,8 @@ struct Standing {
     switch: Option<bool>,
     settings: Value,
     verdict: Verdict,
+    /// See [`Scheduler::distrust_default`].
+    doubt: Option<String>,
     /// Its own, or that of the latest enabled module that it depends on.
     tier: Tier,
     /// Something of it may be in the cluster.
@@ -181,6 +189,10 @@ struct Standing {
 }
 
 impl Standing {
+    fn may_run(&self) -> bool {
+        self.is_enabled() && self.verdict.frozen().is_none()
+    }
+
     fn is_enabled(&self) -> bool {
         self.verdict.against().is_none()
     }
@@ -192,6 +204,7 @@ impl Scheduler {
     pub fn new(graph: Arc<Graph>, policy: Policy, base: Platform, found: &Found) -> Self {
         let modules = graph.iter().map(|(id, module)| Standing {
             switch: None,
+            doubt: None,
             settings: Value::Null,
             verdict: Verdict::Disabled(Vec::new()),
             tier: Tier::of(module),
@@ -219,6 +232,8 @@ impl Scheduler {
             decision: Decision::default(),
             platform: None,
             doubtful: Vec::new(),
+            disabled: BTreeSet::new(),
+            disabled_external: BTreeSet::new(),
             inherited: found.get(&ModuleId::GLOBAL).is_some_and(Option::is_some),
             repeats: 0,
             restless: Default::default(),
@@ -228,14 +243,7 @@ impl Scheduler {
             now: Time::default(),
             out: found.keys().map(|id| Output::Tell(*id, Box::new(Event::Found))).collect(),
         };
-        let startup = vec![
-            Task::ModuleEnsureHooks,
-            Task::GlobalHookEnableScheduleBindings,
-            Task::GlobalHookEnableKubernetesBindings,
-            Task::GlobalHookWaitKubernetesSynchronization,
-            Task::ConvergeModules(Reason::OperatorStartup, Phase::StandBy),
-        ];
-        scheduler.add(QueueId::MAIN, Position::Tail, startup);
+        scheduler.queue_startup();
         scheduler
     }
 
@@ -346,7 +354,7 @@ impl Scheduler {
     fn settings_changed(&mut self, id: ModuleId) -> bool {
         let module = &mut self.modules[id.0];
         let declined = matches!(module.verdict, Verdict::Declined(_));
-        if module.is_enabled() {
+        if module.may_run() {
             module.verdict = Verdict::Unconfirmed;
             let mut runs =
                 self.queues.iter_mut().filter_map(Queue::head_mut).filter(|it| it.task == Task::ModuleRun(id));
@@ -366,7 +374,7 @@ impl Scheduler {
         }
         let converges = match self.modules.get(id.0) {
             None => cause.is_wish(),
-            Some(module) if module.due || !module.is_enabled() => false,
+            Some(module) if module.due || !module.may_run() => false,
             Some(module) => {
                 // The change may be what the task that holds `main` is waiting for.
                 let held = self.phase() == Some(Phase::WaitDeleteAndRunModules)
@@ -384,6 +392,9 @@ impl Scheduler {
     fn set_verdict(&mut self, id: ModuleId, verdict: Verdict) {
         if verdict != self.modules[id.0].verdict {
             self.tell(id, Event::Requirements(verdict.against().cloned().unwrap_or_default()));
+            if verdict.frozen() != self.modules[id.0].verdict.frozen() {
+                self.tell(id, Event::Unsettled(verdict.frozen().cloned()));
+            }
             self.modules[id.0].verdict = verdict;
         }
     }

@@ -143,7 +143,8 @@ pub enum Event {
     Turn(Option<Turn>),
     /// The failing module that a module has to wait for, or that there is none any more.
     HeldUp(Option<String>),
-    /// Why the converges do not come to an end, or that they did; for the global hooks.
+    /// Why something cannot be decided, or `None` once it can. For the global hooks: why the converges do not end. For a
+    /// module: why it is frozen. For an application: why the requirements that are reported next are unknown rather than unmet.
     Unsettled(Option<Failure>),
     /// Time has passed.
     Tick,

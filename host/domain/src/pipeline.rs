@@ -25,6 +25,7 @@ use crate::status::{Facts, Status};
 
 mod acts;
 mod answers;
+mod freeze;
 mod hooks;
 pub mod inspect;
 mod operations;
@@ -112,6 +113,8 @@ pub struct App {
     /// What its requirements have become during the pause. Only the last of that counts: one module may be taking the place
     /// of another.
     unmet_meanwhile: Option<Vec<String>>,
+    /// Applies to the next evaluation of the requirements.
+    requirements_unknown: Option<crate::event::Failure>,
     /// Only of a module.
     turns: Tracked<Turns>,
 }
@@ -143,6 +146,12 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::HeldUp(by) => app.facts.held_up_by = by,
         Event::Found => app.release = true,
         Event::Turn(turn) => app.take_turn(turn, now, &mut out),
+        // Nothing may start before the requirements that follow.
+        Event::Unsettled(why) if !app.id.is_module() => {
+            app.requirements_unknown = why;
+            return (app, out);
+        }
+        Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
         Event::Tick => app.tick(now),
     }
@@ -192,6 +201,7 @@ impl App {
             suspension: None,
             paused: Tracked::default(),
             unmet_meanwhile: None,
+            requirements_unknown: None,
             turns: Tracked::default(),
         }
     }
@@ -437,6 +447,7 @@ impl App {
     }
 
     fn requirements(&mut self, unmet: Vec<String>, now: Time, out: &mut Vec<Effect>) {
+        let unmet = self.freeze_if_unknown(unmet);
         // An update asks by itself; its new version may be waiting for just this change.
         if self.loaded.is_none() || self.removing || self.updating() {
             if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Load { .. })) {

@@ -15,6 +15,10 @@ use std::fmt;
 use semver::{BuildMetadata, Prerelease, Version};
 use serde::{Deserialize, Serialize};
 
+mod absence;
+
+pub use absence::{AbsentModules, REQUIREMENTS_UNKNOWN};
+
 /// Characters of one constraint.
 const CONSTRAINT_CHARACTERS: usize = 256;
 /// What the platform version `dev` stands for.

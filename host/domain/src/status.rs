@@ -22,6 +22,7 @@ use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 mod activity;
 mod disabled;
 mod facts;
+mod frozen;
 #[cfg(test)]
 mod tests;
 
@@ -131,7 +132,7 @@ impl Status {
 /// The state in words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// One of Pending, Failed, Updating, Ready, Degraded, Suspended, Deleting.
+    /// One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
     pub state: String,
     /// Why.
     pub message: String,
@@ -193,6 +194,14 @@ impl Blocker {
 }
 
 pub(crate) fn of(app: &App) -> Status {
+    let mut status = of_lifecycle(app);
+    if let Some(why) = app.frozen() {
+        frozen::mark(&mut status, why);
+    }
+    status
+}
+
+fn of_lifecycle(app: &App) -> Status {
     if app.id().is_module() && !app.unmet().is_empty() {
         return disabled::of(app);
     }
@@ -491,6 +500,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
+    if app.frozen().is_some() && app.is_held() {
+        return "frozen until its requirements are known".to_owned();
+    }
     if let Some(other) = &app.facts().held_up_by {
         return format!("{HELD_UP_BY}module/{other}");
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
 pub use barbless_domain::module::folder::Folder;
-use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, switch_files, with_manifest};
+use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, bundle_of, switch_files, with_manifest};
 use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, PackageSource, Problem};
 
 use crate::driver::failure_of;
@@ -32,14 +32,10 @@ pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, R
             files.modules.insert(path.file_name().unwrap_or_default().to_string_lossy().into_owned(), source);
         }
     }
-    for file in switch_files(bundle).iter().filter(|file| is_there(&dir.join(file))) {
-        let path = dir.join(file);
-        match super::read_bounded(&path, super::FILE_BYTES) {
-            Ok(bytes) => problems.extend(files.switches.insert(file, bytes).err()),
-            Err(report) => problems.push(problem(report.at(path.display().to_string()))),
-        }
-    }
-    match Folder::load(files, bundle, edition) {
+    let switches = read_switches(dir).map_err(|report| problems.push(problem(report))).unwrap_or_default();
+    files.switches = switches.clone();
+    let checked = |folder: Folder| folder.check_bundle(bundle, &switches).map(|()| folder).map_err(|it| vec![it]);
+    match Folder::load(files, bundle, edition).and_then(checked) {
         Ok(folder) if problems.is_empty() => Ok(folder),
         loaded => {
             let on_disk = |problem: Problem| Problem { file: dir.join(&problem.file).display().to_string(), ..problem };
@@ -47,6 +43,23 @@ pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, R
             Err(failure_of(&problems).into())
         }
     }
+}
+
+/// Reads `modules/values.yaml` and the values files of all bundles.
+pub(crate) fn read_switches(dir: &Path) -> Result<PackageSource, Report> {
+    let modules = dir.join(MODULES);
+    let unreadable = |error: std::io::Error| Report::of("NoModules", &error).at(modules.display().to_string());
+    let ([common, _], mut files) = (switch_files(""), PackageSource::new());
+    for entry in modules.read_dir().map_err(unreadable)? {
+        let file = format!("{MODULES}/{}", entry.map_err(unreadable)?.file_name().to_string_lossy());
+        if file == common || bundle_of(&file).is_some() {
+            let path = dir.join(&file);
+            let bytes =
+                super::read_bounded(&path, super::FILE_BYTES).map_err(|it| it.at(path.display().to_string()))?;
+            files.insert(&file, bytes).map_err(|problem| failure_of(&[problem]))?;
+        }
+    }
+    Ok(files)
 }
 
 /// The folders of the global hooks, if there are any, and of the modules.

@@ -243,7 +243,7 @@ impl Diagnosis {
                     self.notes.push(message.to_owned());
                     continue;
                 }
-                (_, "RequirementsUnmet") => {
+                (_, "RequirementsUnmet" | "RequirementsUnknown") => {
                     (format!("barbless scheduler {application}"), "what is required, and what is there")
                 }
                 (_, "DownloadFailed") => (

@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::ModuleSpec;
 use barbless_cluster::{Error, SeenModule};
-use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::configuration::Configuration;
 use barbless_domain::converge::{Found, Input, ModuleId, Output, Scheduler};
-use barbless_domain::event::Failure;
+use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::{Platform, parse_version};
-use futures::future::{BoxFuture, join_all, select_all, try_join_all};
+use futures::future::{BoxFuture, join_all, try_join_all};
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -23,8 +24,8 @@ use crate::driver::instance::{Bundles, Grants};
 use crate::driver::{self, Handle, Instance, LoopClock, Services, cluster_failure};
 use crate::operator::Shared;
 
-/// Runs the modules until it is told to stop; ends when they have. They start anew, as in a new process, when a grant
-/// changes: no watch and no hook goes on with the old one.
+/// Runs the modules until it is told to stop; ends when they have. A module whose grant changes gets a new loop, so
+/// that no watch and no hook goes on with the old grant.
 pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &CancellationToken) {
     let mut failures = 0;
     while let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules))).await {
@@ -103,8 +104,12 @@ impl Bundles for Bundle {
 struct Conductor<'a> {
     shared: &'a Shared,
     modules: &'a Modules,
-    /// What the loops were started with.
+    /// What new loops start with.
     configuration: Configuration,
+    /// The loops that were told to end because their grant changed.
+    restarting: BTreeSet<ModuleId>,
+    /// What each loop was told last.
+    desired: BTreeMap<ModuleId, Desired>,
     loops: BTreeMap<ModuleId, Handle>,
     /// What modules see.
     platform: watch::Sender<Platform>,
@@ -123,29 +128,42 @@ impl<'a> Conductor<'a> {
         present: &Found,
     ) -> (Self, mpsc::UnboundedReceiver<Input>) {
         let configuration = shared.fleet.configuration().borrow().clone();
-        let scheduler =
+        let mut scheduler =
             Scheduler::new(Arc::clone(&modules.graph), modules.policy, configuration.platform.clone(), present);
+        scheduler.set_disabled_external_modules(configuration.absent_modules().disabled);
+        for (name, why) in &modules.doubtful_defaults {
+            if let Some(id) = modules.graph.id(name) {
+                scheduler.distrust_default(id, why.clone());
+            }
+        }
         let ((inputs, inbox), platform) =
             (mpsc::unbounded_channel(), watch::Sender::new(configuration.platform.clone()));
         let mut conductor = Self {
             shared,
             modules,
             configuration,
+            restarting: BTreeSet::new(),
+            desired: BTreeMap::new(),
             loops: BTreeMap::new(),
             platform,
             inputs,
             errand: None,
             clock: LoopClock::start(),
         };
-        for (&module, (id, package)) in &modules.packages {
-            let (services, mut instance) = conductor.instance(id, Arc::clone(&package.source));
-            let inputs = conductor.inputs.clone();
-            instance.uid = seen.get(&module).map(|it| it.uid.clone());
-            instance.scheduler = Some(Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))));
-            conductor.loops.insert(module, driver::start(services, instance));
+        for (&module, seen) in seen {
+            conductor.start_loop(module, seen);
         }
         *modules.running() = Some(Running { scheduler, loops: conductor.loops.clone() });
         (conductor, inbox)
+    }
+
+    fn start_loop(&mut self, module: ModuleId, seen: &SeenModule) {
+        let (id, package) = &self.modules.packages[&module];
+        let (services, mut instance) = self.instance(id, Arc::clone(&package.source));
+        let inputs = self.inputs.clone();
+        instance.uid = Some(seen.uid.clone());
+        instance.scheduler = Some(Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))));
+        self.loops.insert(module, driver::start(services, instance));
     }
 
     fn instance(&self, id: &ApplicationId, source: Arc<PackageSource>) -> (Arc<Services>, Instance) {
@@ -160,8 +178,48 @@ impl<'a> Conductor<'a> {
         (services, instance)
     }
 
-    fn trusts(&self, configuration: &Configuration) -> Vec<Trust> {
-        self.modules.ids().map(|id| configuration.trust_in_module(id.name())).collect()
+    /// Ends the loops whose grant changed.
+    fn reconfigure(&mut self, new: Configuration) {
+        for (module, (id, _)) in &self.modules.packages {
+            if new.trust_in_module(id.name()) != self.configuration.trust_in_module(id.name()) {
+                tracing::info!(module = id.name(), "restarting the module because its grant changed");
+                self.restarting.insert(*module);
+                self.loops[module].drain();
+            }
+        }
+        if let Some(running) = self.modules.running().as_mut() {
+            running.scheduler.set_disabled_external_modules(new.absent_modules().disabled);
+        }
+        self.configuration = new;
+    }
+
+    /// Waits until the loop of a module has ended, and reads the status that it left.
+    fn ended(&self, module: ModuleId) -> BoxFuture<'a, (ModuleId, Recorded)> {
+        let (handle, shared, modules) = (self.loops[&module].clone(), self.shared, self.modules);
+        Box::pin(async move {
+            handle.ended().await;
+            let name = modules.graph.name(module);
+            loop {
+                match shared.cluster.modules().await {
+                    Ok(all) => {
+                        let own = all.into_iter().find(|it| it.name == name);
+                        return (module, own.map(|it| it.desired.recorded).unwrap_or_default());
+                    }
+                    Err(error) => tracing::warn!(module = name, error = error.chain(), "the module cannot restart yet"),
+                }
+                tokio::time::sleep(modules.policy.backoff.first).await;
+            }
+        })
+    }
+
+    async fn restart(&mut self, module: ModuleId, seen: &SeenModule, recorded: Recorded) {
+        self.start_loop(module, seen);
+        let (desired, now) = (Desired { recorded, ..self.desired[&module].clone() }, self.clock.now());
+        let outputs = self.modules.running().as_mut().map(|running| {
+            running.loops.clone_from(&self.loops);
+            running.scheduler.restarted(module, desired, now)
+        });
+        self.perform(outputs.unwrap_or_default()).await;
     }
 
     /// Returns with the reason for which the modules have to start anew.
@@ -172,7 +230,7 @@ impl<'a> Conductor<'a> {
     ) -> &'static str {
         let (changes, mut wishes) = mpsc::channel(1);
         let following = Box::pin(configs::follow(self.shared, self.modules, seen, changes));
-        let ends: Vec<_> = self.loops.values().cloned().map(|it| Box::pin(async move { it.ended().await })).collect();
+        let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
         let mut configuration = self.shared.fleet.configuration();
         configuration.mark_changed();
         let conducting = async {
@@ -185,15 +243,23 @@ impl<'a> Conductor<'a> {
                 }
                 self.step(input).await;
                 let pause = self.clock.until(self.modules.scheduler(Scheduler::wake).flatten());
+                let is_drained = inbox.is_empty();
                 input = tokio::select! {
                     Some(input) = inbox.recv() => input,
                     Some(changed) = wishes.recv() => Input::Configured(changed),
                     Ok(()) = configuration.changed() => {
                         let new = configuration.borrow_and_update().clone();
-                        if self.trusts(&new) != self.trusts(&self.configuration) {
-                            return Some("a grant changed");
+                        self.reconfigure(new);
+                        Input::Platform(self.configuration.platform.clone())
+                    }
+                    // The last signals of the old loop come first.
+                    Some((module, recorded)) = ends.next(), if is_drained => {
+                        if !self.restarting.remove(&module) {
+                            return Some("a loop ended in a panic: this is a bug of the host");
                         }
-                        Input::Platform(new.platform)
+                        Box::pin(self.restart(module, &seen[&module], recorded)).await;
+                        ends.push(self.ended(module));
+                        Input::Tick
                     }
                     () = tokio::time::sleep(pause) => Input::Tick,
                 };
@@ -202,15 +268,22 @@ impl<'a> Conductor<'a> {
         tokio::select! {
             Some(why) = conducting => why,
             () = following => "a Module was deleted",
-            _ = select_all(ends) => "a loop ended in a panic: this is a bug of the host",
         }
     }
 
     async fn step(&mut self, input: Input) {
+        if let Input::Configured(wishes) = &input {
+            self.desired.extend(wishes.iter().map(|(module, wish)| (*module, wish.desired.clone())));
+        }
         let now = self.clock.now();
         let outputs = self.modules.running().as_mut().map(|it| it.scheduler.step(input, now)).unwrap_or_default();
+        self.perform(outputs).await;
+    }
+
+    async fn perform(&mut self, outputs: Vec<Output>) {
         for output in outputs {
             match output {
+                Output::Tell(module, _) if self.restarting.contains(&module) => {}
                 Output::Tell(module, event) => self.loops[&module].send(*event).await,
                 Output::Discover(ticket) => {
                     let discovery = discover(Arc::clone(&self.shared.services), self.modules.namespace.clone());
@@ -227,7 +300,10 @@ impl<'a> Conductor<'a> {
                     self.send_on_errand(async move { Input::Purged(ticket, try_join_all(purging).await.map(drop)) });
                 }
                 Output::Decided(platform) => drop(self.platform.send_replace(Platform::clone(&platform))),
-                Output::Provide(provided) => self.shared.fleet.provide(provided),
+                Output::Provide(provided) => {
+                    let disabled = self.modules.scheduler(|it| it.disabled_modules().clone());
+                    self.shared.fleet.provide(provided, disabled.unwrap_or_default());
+                }
                 Output::Pause(paused) => drop(self.modules.paused.send_replace(Some(paused))),
                 Output::Ended(queue, task, failure) => {
                     let (task, detail) = task.describe(&self.modules.graph);

@@ -1,6 +1,6 @@
 //! Modules and ModuleConfigs as a watch shows them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, MODULE, SeenModule, WatchEvent, WatchSpec, crd};
@@ -64,6 +64,6 @@ pub(crate) async fn stand_by(shared: &Shared, modules: &Modules) {
             let version = objects.by_name.get(&module.name)?.desired.recorded.provides()?;
             Some((module.name.clone(), parse_version(version).ok()?))
         });
-        shared.fleet.provide(Provided { modules: installed.collect(), ..Provided::default() });
+        shared.fleet.provide(Provided { modules: installed.collect(), ..Provided::default() }, BTreeSet::new());
     }
 }

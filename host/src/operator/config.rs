@@ -103,5 +103,8 @@ fn modules(dir: &Path, args: &cli::Operator, own_namespace: &str) -> Result<Arc<
     }
     let folder = crate::bundle::platform::read(dir, &args.bundle, args.edition.as_deref())?;
     let backoff = Backoff { first: args.module_retry_first, cap: args.module_retry_max };
-    Modules::new(dir, folder, &namespace, Policy { backoff, ..Policy::default() }).map(Arc::new)
+    let doubts = folder.doubtful_defaults(args.edition.as_deref(), &crate::bundle::platform::read_switches(dir)?);
+    let mut modules = Modules::new(dir, folder, &namespace, Policy { backoff, ..Policy::default() })?;
+    modules.doubtful_defaults = doubts;
+    Ok(Arc::new(modules))
 }

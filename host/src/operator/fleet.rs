@@ -11,7 +11,7 @@ use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::converge::Provided;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::requirement::{Platform, parse_version};
+use barbless_domain::requirement::{AbsentModules, Platform, parse_version};
 use futures::StreamExt as _;
 use futures::future::{OptionFuture, join};
 use tokio::sync::{Notify, Semaphore, watch};
@@ -36,6 +36,15 @@ impl Sighting {
         if let Self::Valid(seen) = self { Some(Arc::clone(seen)) } else { None }
     }
 
+    /// Whether it was installed, and is being deleted or suspended.
+    fn is_withdrawn(&self) -> bool {
+        let Self::Valid(seen) = self else { return false };
+        let mut conditions = seen.application.status.iter().flat_map(|it| &it.conditions);
+        seen.desired.recorded.has_begun()
+            && (seen.desired.deleting
+                || conditions.any(|it| it.kind == "Installed" && it.reason == "RequirementsUnmet"))
+    }
+
     /// The version with which it meets the requirements of others.
     fn provides(&self) -> Option<&str> {
         let Self::Valid(seen) = self else { return None };
@@ -48,8 +57,10 @@ impl Sighting {
 pub struct Fleet {
     namespaces: Mutex<BTreeMap<String, Namespace>>,
     configuration: watch::Sender<Configuration>,
-    /// What modules add to the platform of the configuration; changed under the lock.
-    provided: watch::Sender<Provided>,
+    /// What modules add to the platform of the configuration, and which are disabled; changed under the lock.
+    provided: watch::Sender<(Provided, BTreeSet<String>)>,
+    /// See [`super::surroundings::unlisted_modules`].
+    unlisted_modules: Option<BTreeSet<String>>,
     /// Cancelled when the first list is complete.
     synced: CancellationToken,
     /// Cancelled when this process begins to lead.
@@ -63,6 +74,9 @@ pub struct Fleet {
 #[derive(Debug, Default)]
 struct Namespace {
     platform: watch::Sender<Platform>,
+    absent_modules: watch::Sender<AbsentModules>,
+    /// The packages whose application this process saw deleted or suspended.
+    withdrawn: BTreeSet<String>,
     members: BTreeMap<String, Member>,
 }
 
@@ -75,7 +89,7 @@ struct Member {
 }
 
 impl Namespace {
-    fn refresh(&self, base: &Platform) {
+    fn refresh(&self, base: &Platform, mut absent: AbsentModules) {
         let sightings = self.members.values().map(|member| member.sighting.borrow().clone());
         let mut providers: Vec<_> =
             sightings.filter_map(|it| Some((it.valid()?, parse_version(it.provides()?).ok()?))).collect();
@@ -84,17 +98,27 @@ impl Namespace {
         let applications =
             providers.into_iter().rev().map(|(seen, version)| (seen.application.spec.package_name.clone(), version));
         let platform = Platform { applications: applications.collect(), ..base.clone() };
-        self.platform.send_if_modified(|known| std::mem::replace(known, platform) != *known);
+        absent.disabled.extend(self.withdrawn.iter().cloned());
+        // An application that does not provide its package yet, as after a restore, has not disabled it.
+        let members = self.members.values().filter_map(|member| member.sighting.borrow().valid());
+        let packages = members.map(|seen| seen.application.spec.package_name.clone());
+        absent.unknown.extend(packages.filter(|name| !absent.disabled.contains(name)));
+        self.platform.send_if_modified(|known| {
+            let absent_changed =
+                self.absent_modules.send_if_modified(|known| std::mem::replace(known, absent) != *known);
+            std::mem::replace(known, platform) != *known || absent_changed
+        });
     }
 }
 
 impl Fleet {
-    pub(super) fn new(configuration: Configuration) -> Self {
+    pub(super) fn new(configuration: Configuration, unlisted_modules: Option<BTreeSet<String>>) -> Self {
         let (namespaces, provided, synced, leading, fresh, arrivals) = Default::default();
         Self {
             namespaces,
             configuration: watch::Sender::new(configuration),
             provided,
+            unlisted_modules,
             synced,
             leading,
             fresh,
@@ -153,7 +177,8 @@ impl Fleet {
         }
     }
 
-    pub(crate) fn provide(&self, provided: Provided) {
+    pub(crate) fn provide(&self, provided: Provided, disabled: BTreeSet<String>) {
+        let provided = (provided, disabled);
         let namespaces = self.locked();
         if *self.provided.borrow() != provided {
             self.provided.send_replace(provided);
@@ -162,12 +187,20 @@ impl Fleet {
     }
 
     fn platform(&self) -> Platform {
-        self.provided.borrow().onto(&self.configuration.borrow().platform)
+        self.provided.borrow().0.onto(&self.configuration.borrow().platform)
+    }
+
+    fn absent_modules(&self) -> AbsentModules {
+        let mut absent = self.configuration.borrow().absent_modules();
+        absent.others_disabled &= self.unlisted_modules.is_some();
+        absent.unknown.extend(self.unlisted_modules.iter().flat_map(|it| it.difference(&absent.disabled)).cloned());
+        absent.disabled.extend(self.provided.borrow().1.iter().cloned());
+        absent
     }
 
     fn refresh<'a>(&self, namespaces: impl Iterator<Item = &'a Namespace>) {
         let base = LazyCell::new(|| self.platform());
-        namespaces.for_each(|namespace| namespace.refresh(&base));
+        namespaces.for_each(|namespace| namespace.refresh(&base, self.absent_modules()));
     }
 
     pub(super) fn is_synced(&self) -> bool {
@@ -194,7 +227,15 @@ impl Fleet {
         let mut namespaces = self.locked();
         let mut changed = BTreeSet::new();
         for (key, sighting) in sightings {
-            let members = &mut namespaces.entry(key.0.clone()).or_default().members;
+            let Namespace { members, withdrawn, .. } = namespaces.entry(key.0.clone()).or_default();
+            if let Sighting::Valid(seen) = &sighting {
+                let package = &seen.application.spec.package_name;
+                if sighting.provides().is_some() {
+                    withdrawn.remove(package);
+                } else if sighting.is_withdrawn() && withdrawn.insert(package.clone()) {
+                    changed.insert(key.0.clone());
+                }
+            }
             let is_first = members.is_empty();
             let member = members.entry(key.1.clone()).or_insert_with(|| {
                 self.arrivals.notify_one();
@@ -291,11 +332,11 @@ pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
 async fn supervise(shared: &Arc<Shared>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
     if let Some(modules) = shared.modules() {
-        stop.run_until_cancelled(modules.paused().wait_for(|paused| *paused == Some(false))).await;
+        stop.run_until_cancelled(Box::pin(super::waiting::wait_for_modules(shared, modules))).await;
     }
     let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
     while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {
-        for (namespace, Namespace { platform, members }) in fleet.locked().iter_mut() {
+        for (namespace, Namespace { platform, absent_modules, members, .. }) in fleet.locked().iter_mut() {
             for (name, member) in members.iter_mut().filter(|(_, member)| !member.supervised) {
                 member.supervised = true;
                 let key = (namespace.clone(), name.clone());
@@ -303,6 +344,7 @@ async fn supervise(shared: &Arc<Shared>, stop: &CancellationToken) {
                     shared: Arc::clone(shared),
                     sightings: member.sighting.subscribe(),
                     platform: platform.subscribe(),
+                    absent_modules: absent_modules.subscribe(),
                     starting: Arc::clone(&starting),
                     stop: stop.clone(),
                 };

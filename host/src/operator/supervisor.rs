@@ -10,7 +10,7 @@ use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
-use barbless_domain::requirement::Platform;
+use barbless_domain::requirement::{AbsentModules, Platform};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -33,6 +33,7 @@ pub(super) struct Supervisor {
     pub(super) shared: Arc<Shared>,
     pub(super) sightings: watch::Receiver<Sighting>,
     pub(super) platform: watch::Receiver<Platform>,
+    pub(super) absent_modules: watch::Receiver<AbsentModules>,
     pub(super) starting: Arc<Semaphore>,
     pub(super) stop: CancellationToken,
 }
@@ -116,6 +117,7 @@ impl Supervisor {
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
         instance.uid = Some(seen.uid.clone());
+        instance.absent_modules = self.absent_modules.clone();
         instance.intervals = self.shared.config.intervals;
         let handle = driver::start(services, instance);
         let starting = handle.clone();

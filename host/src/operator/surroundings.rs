@@ -3,6 +3,7 @@
 //! A requirement that is lost uninstalls an application. So nothing starts before both are known, and what cannot be read
 //! later stays as it was.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +32,13 @@ pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
     };
     configuration.platform.kubernetes_version = served(cluster).await?.kubernetes_version;
     if config.install_crds {
-        cluster.establish_crds().await?;
+        cluster.establish_crds().await.map_err(|error| match error.reason() {
+    "ForeignCRD" => Report::from(error).hint(
+        "Barbless uses the same CRD names as Deckhouse and cannot share a cluster with it. If the other product is gone, back up \
+         its objects and run `barbless crds | kubectl apply --server-side --force-conflicts -f -`",
+    ),
+    _ => error.into(),
+})?;
     }
     let of_modules = config.modules.iter().flat_map(|_| [MODULE, MODULE_CONFIG]);
     for kind in Vec::from_iter(of_modules.chain(["Application"])) {
@@ -43,6 +50,29 @@ pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
         })?;
     }
     Ok(configuration)
+}
+
+/// The modules that are not disabled by being absent from `platform.modules`: those that an operator with `--modules` has left
+/// in the cluster. `None` if that can be true of any name.
+pub(super) async fn unlisted_modules(cluster: &Cluster, config: &Config) -> Option<BTreeSet<String>> {
+    if config.modules.is_some() {
+        return None;
+    }
+    // The operator of one namespace may not read Modules.
+    if config.watch_namespace.is_some() {
+        return Some(BTreeSet::new());
+    }
+    match cluster.modules().await {
+        Ok(modules) => Some(modules.into_iter().map(|it| it.name).collect()),
+        Err(Error::KindNotServed { .. }) => Some(BTreeSet::new()),
+        Err(error) => {
+            tracing::warn!(
+                error = error.chain(),
+                "a module that platform.modules lacks at the start counts as unknown"
+            );
+            None
+        }
+    }
 }
 
 /// What the cluster says of itself.
@@ -81,6 +111,7 @@ pub(super) async fn follow_file(shared: Arc<Shared>) {
         match now.and_then(|bytes| parse(path, &bytes)) {
             Ok(mut new) => shared.fleet.configure(|old| {
                 new.platform.kubernetes_version = old.platform.kubernetes_version.take();
+                new.track_removed_modules(old);
                 *old = new;
             }),
             Err(report) => tracing::error!(error = %report, "the configuration stays as it was"),

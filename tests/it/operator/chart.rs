@@ -24,7 +24,7 @@ pub(crate) fn chart(mut values: Value) -> Chart {
     chart.values(values)
 }
 
-fn rendered(values: Value) -> Result<Vec<Value>, String> {
+pub(crate) fn rendered(values: Value) -> Result<Vec<Value>, String> {
     Ok(chart(values).render("barbless-system", 1, &NoLookup)?.manifests.into_iter().map(|it| it.object).collect())
 }
 

@@ -100,7 +100,7 @@ async fn b38_install_upgrade_suspension_and_deletion_end_right_whenever_the_proc
     assert_eq!(stage.marks("web").await[2..], [0, 0]);
 
     // A delete hook runs once, and once more for the process that died before it could write the next step down.
-    stage.platform(&json!({}));
+    stage.platform(&json!({"modules": {}}));
     let steps = killed_until(&stage, || stage.suspended("web")).await;
     assert_eq!(stage.marks("web").await[2..], [2, 2], "{steps:#?}");
     assert!(stage.config_map("d8a-web-orphan").await.is_object());

@@ -2,16 +2,18 @@
 //!
 //! A module is wanted as the first of these says: its ModuleConfig, the global value `<name>Enabled`, a wanted module that
 //! requires it, the bundle. It is enabled unless the edition lacks it, its requirements are not met, or its enabled
-//! component says no.
+//! component says no. An installed module is frozen if that cannot be decided.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::Provided;
 use super::graph::{Graph, ModuleId};
+use super::{Provided, Standing};
+use crate::event::Failure;
 use crate::module::{Module, values_key};
-use crate::requirement::Platform;
+use crate::requirement::{AbsentModules, Platform};
 
 pub(super) const SWITCHED_OFF: &str = "its ModuleConfig disables it";
 
@@ -21,6 +23,8 @@ pub(super) enum Verdict {
     /// Its enabled component could not be asked, or not about these settings. Nothing is installed or removed on a guess: its
     /// run begins with the same question.
     Unconfirmed,
+    /// It is in the cluster, and it is unknown whether it should be. It is neither run nor removed.
+    Frozen(Failure),
     /// Why.
     Disabled(Vec<String>),
     /// Why its enabled component says no.
@@ -28,10 +32,14 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
+    pub(super) fn frozen(&self) -> Option<&Failure> {
+        if let Self::Frozen(why) = self { Some(why) } else { None }
+    }
+
     /// Why it is not enabled; nothing if it is.
     pub(super) fn against(&self) -> Option<&Vec<String>> {
         match self {
-            Self::Enabled | Self::Unconfirmed => None,
+            Self::Enabled | Self::Unconfirmed | Self::Frozen(_) => None,
             Self::Disabled(reasons) | Self::Declined(reasons) => Some(reasons),
         }
     }
@@ -47,22 +55,29 @@ pub(super) struct Decision {
     /// Those among them that are neither confirmed nor present. They displace no module.
     pub(super) doubtful: Vec<String>,
     pub(super) verdicts: Vec<Verdict>,
+    /// With the modules that are explicitly disabled so far.
+    pub(super) absent: AbsentModules,
+    /// The modules that are unwanted only because information is missing.
+    undecided: BTreeMap<ModuleId, Failure>,
 }
 
 impl Decision {
-    /// `switch` is `spec.enabled` of the ModuleConfig.
+    /// `switch` is `spec.enabled` of the ModuleConfig. `doubt` says why the folder's defaults for a module are not trusted.
     pub(super) fn new(
         graph: &Graph,
         base: &Platform,
         values: &Arc<Value>,
         switch: impl Fn(ModuleId) -> Option<bool>,
+        doubt: impl Fn(ModuleId) -> Option<Failure>,
     ) -> Self {
+        let mut undecided = BTreeMap::new();
         let mut platform = Provided { values: Arc::clone(values), ..Provided::default() }.onto(base);
         let (mut unwanted, mut required) = (Vec::new(), Vec::new());
         for (id, module) in graph.iter().rev() {
             platform.modules.remove(&module.name);
             let key = values_key(&module.name) + "Enabled";
-            let why_not = match (switch(id), platform.values.get(&key).and_then(Value::as_bool)) {
+            let global = platform.values.get(&key).and_then(Value::as_bool);
+            let mut why_not = match (switch(id), global) {
                 (Some(false), _) => Some(SWITCHED_OFF.to_owned()),
                 _ if !module.available => Some("this edition of the platform does not have it".to_owned()),
                 (None, Some(false)) => Some(format!("the global value {key} disables it")),
@@ -71,13 +86,20 @@ impl Decision {
                 }
                 _ => None,
             };
+            if why_not.is_some()
+                && switch(id).or(global) != Some(false)
+                && let Some(why) = doubt(id)
+            {
+                undecided.insert(id, why);
+                why_not = None;
+            }
             if why_not.is_none() {
                 required.extend(module.requirements.modules.mandatory.iter().map(|it| &it.name));
             }
             unwanted.push(why_not);
         }
         unwanted.reverse();
-        Self { unwanted, platform: Arc::new(platform), ..Self::default() }
+        Self { unwanted, undecided, platform: Arc::new(platform), ..Self::default() }
     }
 
     /// The module that is decided next.
@@ -86,15 +108,32 @@ impl Decision {
     }
 
     /// Goes on to the next module whose enabled component has the last word; nothing when all are decided.
-    pub(super) fn advance(&mut self, graph: &Graph) -> Option<ModuleId> {
+    pub(super) fn advance(&mut self, graph: &Graph, modules: &[Standing]) -> Option<ModuleId> {
         loop {
             let id = self.subject();
             let module = graph.get(id)?;
-            let reasons = self.unwanted[id.0].take().map_or_else(|| self.unmet(graph, module), |why| vec![why]);
-            if reasons.is_empty() {
-                return Some(id);
-            }
-            self.verdicts.push(Verdict::Disabled(reasons));
+            let (reasons, unknown) = match self.unwanted[id.0].take() {
+                Some(why) => (vec![why], None),
+                None => match self.unmet(graph, module) {
+                    unmet if unmet.is_empty() => (unmet, self.undecided.remove(&id)),
+                    unmet => (unmet, module.requirements.unknown(&self.platform, &self.absent)),
+                },
+            };
+            let verdict = match unknown {
+                Some(why) if modules[id.0].present => {
+                    // It keeps running, so the templates and requirements of other modules still see it.
+                    let installed = modules[id.0].installed.clone().map(|version| (module.name.clone(), version));
+                    Arc::make_mut(&mut self.platform).modules.extend(installed);
+                    Verdict::Frozen(why)
+                }
+                Some(_) => Verdict::Disabled(reasons),
+                None if reasons.is_empty() => return Some(id),
+                None => {
+                    self.absent.disabled.insert(module.name.clone());
+                    Verdict::Disabled(reasons)
+                }
+            };
+            self.verdicts.push(verdict);
         }
     }
 
@@ -130,6 +169,9 @@ impl Decision {
             Some(reasons) => Verdict::Declined(reasons),
             None => Verdict::Unconfirmed,
         };
+        if verdict.against().is_some() {
+            self.absent.disabled.insert(graph.name(self.subject()).to_owned());
+        }
         if let Some(module) = graph.get(self.subject()).filter(|_| verdict.against().is_none()) {
             Arc::make_mut(&mut self.platform).modules.insert(module.name.clone(), module.version.clone());
             if verdict == Verdict::Unconfirmed && !present {

@@ -18,9 +18,9 @@ pub struct ModuleView {
     /// The module.
     #[serde(flatten)]
     pub module: Module,
-    /// Undecided, Disabled, Disabling, Waiting, Queued or Active.
+    /// Undecided, Disabled, Disabling, Frozen, Waiting, Queued or Active.
     pub state: &'static str,
-    /// Why it is disabled.
+    /// Why it is disabled or frozen.
     pub reasons: Vec<String>,
     /// The modules that the converge has to run before it.
     pub waits_for: Vec<String>,
@@ -94,6 +94,9 @@ impl Scheduler {
             let (state, reasons) = match standing.verdict.against() {
                 _ if self.platform.is_none() => ("Undecided", Vec::new()),
                 Some(reasons) => (if standing.present { "Disabling" } else { "Disabled" }, reasons.clone()),
+                _ if !standing.may_run() => {
+                    ("Frozen", Vec::from_iter(standing.verdict.frozen().map(|it| it.message.clone())))
+                }
                 _ if standing.queued => ("Queued", Vec::new()),
                 _ if standing.due => ("Waiting", Vec::new()),
                 _ => ("Active", Vec::new()),

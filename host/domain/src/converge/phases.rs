@@ -74,7 +74,7 @@ impl Scheduler {
             }
         }
         for module in &mut self.modules {
-            (module.due, module.queued) = (module.is_enabled(), false);
+            (module.due, module.queued) = (module.may_run(), false);
         }
         !dropped.is_empty()
     }
@@ -92,7 +92,7 @@ impl Scheduler {
             Phase::WaitBeforeAll => {
                 self.give_turn(QueueId::MAIN, Order::Run(self.platform.clone().unwrap_or_default()))
             }
-            Phase::DecideEnabled => match self.decision.advance(&self.graph) {
+            Phase::DecideEnabled => match self.decision.advance(&self.graph, &self.modules) {
                 Some(_) => self.give_turn(QueueId::MAIN, Order::CheckEnabled(self.decision.certain())),
                 None => {
                     self.decided();
@@ -118,24 +118,26 @@ impl Scheduler {
 
     pub(super) fn begin_decision(&mut self) {
         self.basis = Some(Arc::clone(&self.values));
-        self.decision = Decision::new(&self.graph, &self.base, &self.values, |id| self.modules[id.0].switch);
+        self.decision =
+            Decision::new(&self.graph, &self.base, &self.values, |id| self.modules[id.0].switch, |id| self.doubt(id));
+        self.decision.absent.disabled.clone_from(&self.disabled_external);
         self.enter(Phase::DecideEnabled, Vec::new());
     }
 
     /// Puts the decision into force, for all modules at once.
     fn decided(&mut self) {
-        let (Decision { platform, doubtful, verdicts, .. }, graph) =
+        let (Decision { platform, doubtful, verdicts, absent, .. }, graph) =
             (std::mem::take(&mut self.decision), Arc::clone(&self.graph));
         for ((id, module), verdict) in graph.iter().zip(verdicts) {
             self.set_verdict(id, verdict);
             let needs = graph.needs(id).iter().map(|need| &self.modules[need.0]).filter(|need| need.is_enabled());
             let tier = needs.map(|need| need.tier).fold(Tier::of(module), Tier::max);
             let standing = &mut self.modules[id.0];
-            (standing.due, standing.tier) = (standing.is_enabled(), tier);
+            (standing.due, standing.tier) = (standing.may_run(), tier);
             standing.ensured &= standing.is_enabled() || !module.has_crds;
         }
         self.out.push(Output::Decided(Arc::clone(&platform)));
-        (self.platform, self.doubtful) = (Some(platform), doubtful);
+        (self.platform, self.doubtful, self.disabled) = (Some(platform), doubtful, absent.disabled);
         self.provide();
     }
 
@@ -169,7 +171,9 @@ impl Scheduler {
                 .hint("modules do not see the last change: let the hooks set the same values for the same cluster")
         });
         self.tell(ModuleId::GLOBAL, Event::Unsettled(why));
-        if !std::mem::replace(&mut self.discovered, true) {
+        // A frozen module suggests an incomplete folder, so the modules that the folder lacks are not purged.
+        let is_complete = self.modules.iter().all(|it| it.verdict.frozen().is_none());
+        if is_complete && !std::mem::replace(&mut self.discovered, true) {
             self.add(QueueId::MAIN, Position::After, vec![Task::DiscoverHelmReleases]);
         }
         self.end(QueueId::MAIN, Ok(()));

@@ -14,6 +14,10 @@ use crate::package::reader::{At, Reader};
 use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageType, Problem, STATIC_VALUES};
 use crate::requirement::{ModuleGroup, ModuleRequirement, Requirements};
 
+mod bundles;
+
+pub use bundles::bundle_of;
+
 /// The folder of the global hooks.
 pub const GLOBAL_HOOKS: &str = "global-hooks";
 /// The folder of the modules.

@@ -52,6 +52,7 @@ impl App {
             }
             (Task::Requirements, Answer::Requirements(unmet)) => {
                 self.lifecycle.pop();
+                let unmet = self.freeze_if_unknown(unmet);
                 let met = unmet.is_empty();
                 *self.unmet = Some(unmet);
                 // A suspension that an earlier process began is finished, also if its reason is gone.

@@ -123,7 +123,7 @@ impl App {
     pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Vec<Effect>) {
         let idle = self.hooks.iter().filter(|(_, queue)| queue.is_idle());
         let names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
-        if names.is_empty() || *self.paused {
+        if names.is_empty() || self.are_hooks_held() {
             return;
         }
         let mut busy = self.busy();
@@ -197,7 +197,7 @@ impl App {
     /// When a hook queue has something to start, if nothing else happens.
     pub(super) fn hooks_wake(&self) -> Option<Time> {
         let mut idle = self.hooks.values().filter(|queue| queue.is_idle()).peekable();
-        idle.peek().filter(|_| !*self.paused)?;
+        idle.peek().filter(|_| !self.are_hooks_held())?;
         let busy = self.busy();
         idle.filter_map(|queue| queue.picks_at(|task| self.is_free(task, &busy))).min()
     }

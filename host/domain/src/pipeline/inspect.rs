@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::{App, Task};
 use crate::event::Failure;
 use crate::queue::{Entry, Time};
+use crate::requirement::REQUIREMENTS_UNKNOWN;
 use crate::status::{self, Condition, StatusCondition};
 
 /// One queue.
@@ -106,11 +107,12 @@ impl App {
         std::iter::once(queue(self.id.to_string(), tasks)).chain(hooks).collect()
     }
 
-    /// Whether it may run: Loading, Scheduled, RequirementsUnmet or Removing.
+    /// Whether it may run: Loading, Scheduled, RequirementsUnmet, RequirementsUnknown or Removing.
     #[must_use]
     pub fn scheduling(&self) -> &'static str {
         match self.unmet.as_deref() {
             _ if self.removing => "Removing",
+            _ if self.frozen().is_some() => REQUIREMENTS_UNKNOWN,
             _ if self.id.is_global() && self.loaded.is_some() => "Scheduled",
             Some([]) if self.loaded.is_some() => "Scheduled",
             Some([_, ..]) => "RequirementsUnmet",
@@ -136,7 +138,7 @@ impl App {
         let facts = self.facts();
         let holds = |yes: bool, otherwise: &str| if yes { Condition::True } else { Condition::no(otherwise, "") };
         let (requirements, pending) = match self.scheduling() {
-            "Loading" => (Condition::Unknown, Condition::True),
+            "Loading" | REQUIREMENTS_UNKNOWN => (Condition::Unknown, Condition::True),
             state if self.unmet().is_empty() => (Condition::True, Condition::no(state, "")),
             state => (Condition::no("RequirementsUnmet", &self.unmet().join("; ")), holds(!self.removing, state)),
         };

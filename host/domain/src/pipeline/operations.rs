@@ -108,6 +108,9 @@ impl App {
         if self.is_suspending() || !self.unmet().is_empty() {
             return Some(Failure::new("Suspended", "the requirements of the package are not met").hint(again));
         }
+        if let Some(why) = self.frozen() {
+            return Some(why.clone().hint(again));
+        }
         if self.loaded.is_some() && !self.release {
             return Some(Failure::new("NoRelease", "nothing was installed yet").hint(again));
         }

@@ -187,3 +187,24 @@ fn what_vendors_append_to_the_version_of_a_server_is_no_pre_release() {
         assert_eq!(Platform::parse_server_version(text), Ok(Version::new(1, 30, 2)));
     }
 }
+
+#[test]
+fn a_requirement_is_unknown_unless_something_explicit_decides() {
+    use serde_json::json;
+    let platform = Platform { modules: [("on".to_owned(), Version::new(1, 0, 0))].into(), ..Platform::default() };
+    let absent = AbsentModules { disabled: ["off".to_owned()].into(), ..AbsentModules::default() };
+    let all = |a, b| json!({"modules": {"mandatory": [{"name": a}, {"name": b}]}});
+    let any = |a, b| json!({"modules": {"anyOf": [{"name": "g", "modules": [{"name": a}, {"name": b}]}]}});
+    for (requirements, is_unknown) in [
+        (all("on", "typo"), true),
+        (all("off", "typo"), false),
+        (any("off", "typo"), true),
+        (any("on", "typo"), false),
+        (any("off", "off"), false),
+        (json!({"deckhouse": ">= 1"}), true),
+        (json!({"modules": {"mandatory": [{"name": "on", "constraint": ">= 2"}]}}), false),
+    ] {
+        let unknown = Requirements::deserialize(&requirements).unwrap().unknown(&platform, &absent);
+        assert_eq!(unknown.is_some(), is_unknown, "{requirements}");
+    }
+}

@@ -43,6 +43,8 @@ pub struct Facts {
     pub(crate) manifests: Condition,
     /// What a converge asks of a module beside its runs.
     pub(super) converge: Condition,
+    /// Why its requirements are unknown.
+    pub(crate) frozen: Option<Failure>,
     /// The failing module that it waits for.
     pub(crate) held_up_by: Option<String>,
     /// None until the objects were observed.
@@ -88,6 +90,7 @@ impl Facts {
         [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. }))
             || !self.failing_hooks.is_empty()
             || !self.degraded.is_empty()
+            || self.frozen.is_some()
     }
 
     /// The objects are as rendered, and the first word on their health is still to come.

@@ -1,0 +1,47 @@
+//! Replaces the loop of one module while the others keep running.
+
+use super::work::worker;
+use super::{Input, ModuleId, Output, Phase, QueueId, Reason, Scheduler, Task};
+use crate::effect::Cause;
+use crate::event::{Desired, Event};
+use crate::queue::{Position, Queue, Time};
+
+impl Scheduler {
+    /// A module, or the global hooks, got a new loop that knows nothing yet. `desired` has the status that the old one left.
+    #[must_use]
+    pub fn restarted(&mut self, id: ModuleId, desired: Desired, now: Time) -> Vec<Output> {
+        self.now = now;
+        let module = self.modules.get(id.0).cloned();
+        if module.as_ref().map_or(desired.recorded.has_begun(), |it| it.present) {
+            self.tell(id, Event::Found);
+        }
+        self.tell(id, Event::Observed(desired));
+        if let Some(module) = module {
+            self.tell(id, Event::Requirements(module.verdict.against().cloned().unwrap_or_default()));
+            self.tell(id, Event::Unsettled(module.verdict.frozen().cloned()));
+            self.modules[id.0].held_up_by = None;
+            self.modules[id.0].ensured = self.graph.get(id).is_none_or(|it| !it.has_crds);
+            // The old loop will not finish its turn, so the task starts again.
+            let deciding = self.decision.subject();
+            let heads = self.queues.iter_mut().filter_map(Queue::head_mut);
+            heads.filter(|it| worker(&it.task, deciding) == Some(id)).for_each(|it| it.running = None);
+            self.turn_wanted(id, Cause::RetryRequested);
+        } else {
+            self.abandon();
+            self.main_mut().remove(|_| true);
+            self.queue_startup();
+        }
+        self.step(Input::Tick, now)
+    }
+
+    pub(super) fn queue_startup(&mut self) {
+        let startup = vec![
+            Task::ModuleEnsureHooks,
+            Task::GlobalHookEnableScheduleBindings,
+            Task::GlobalHookEnableKubernetesBindings,
+            Task::GlobalHookWaitKubernetesSynchronization,
+            Task::ConvergeModules(Reason::OperatorStartup, Phase::StandBy),
+        ];
+        self.add(QueueId::MAIN, Position::Tail, startup);
+    }
+}
