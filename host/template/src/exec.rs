@@ -17,6 +17,7 @@ pub(crate) use run::{DEPTH_MAX, Run};
 
 use crate::{
     funcs::{self, Call, Function},
+    generated::Frame,
     gofmt,
     limits::Limit,
     object::Object,
@@ -213,6 +214,7 @@ impl<'t> State<'_, 't, '_> {
                     None => Value::Nil,
                 };
                 let dot = Operand::of(dot);
+                self.run.push_frame(|| Frame::call(self.tree, node.pos()));
                 let mut inner = State {
                     run: &mut *self.run,
                     set: self.set,
@@ -222,6 +224,7 @@ impl<'t> State<'_, 't, '_> {
                     out: &mut *self.out,
                 };
                 inner.template(&dot)?;
+                self.run.pop_frame();
             }
             Node::Break { .. } => return Ok(Flow::Break),
             Node::Continue { .. } => return Ok(Flow::Continue),
@@ -322,6 +325,7 @@ impl<'t> State<'_, 't, '_> {
     /// One turn of a loop; `true` ends it.
     fn turn(&mut self, branch: &'t Branch, mark: usize, index: Value, item: &Operand) -> Exec<bool> {
         self.step()?;
+        self.run.push_frame(|| Frame::Loop { key: index.clone(), item: item.value.clone() });
         let decl = &branch.pipe.decl;
         if branch.pipe.is_assign {
             match &decl[..] {
@@ -343,6 +347,7 @@ impl<'t> State<'_, 't, '_> {
             }
         }
         let flow = self.list(item, &branch.list)?;
+        self.run.pop_frame();
         self.vars.truncate(mark);
         Ok(matches!(flow, Flow::Break))
     }

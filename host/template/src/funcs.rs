@@ -5,7 +5,7 @@
 //! and `getHostByName` resolves nothing, as in Helm without DNS.
 
 mod compare;
-mod crypto;
+pub(crate) mod crypto;
 pub(crate) mod date;
 mod dict;
 pub(crate) mod encode;

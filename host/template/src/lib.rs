@@ -13,6 +13,7 @@ mod chart;
 mod error;
 mod exec;
 mod funcs;
+mod generated;
 mod gofmt;
 mod json;
 mod limits;
@@ -31,6 +32,9 @@ mod yaml;
 
 pub use chart::{IgnoreRules, read_values, unpack};
 pub use error::{Error, Frame, Kind};
+pub use generated::{
+    GeneratedValues, LookupMask, ReleaseRender, ReleaseState, render_detecting_secrets, render_release,
+};
 pub use limits::{Limit, Limits};
 pub use manifest::{
     Manifest, install_order, install_rank, sort_for_install, sort_for_uninstall, uninstall_order, uninstall_rank,

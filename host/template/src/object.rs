@@ -244,7 +244,8 @@ impl Object {
             Self::Files(files) => file_method(files, name, call, &first).ok_or_else(unknown)?,
             Self::KubeVersion { version, .. } => Ok(Value::str(version.as_str())),
             Self::ApiVersions(set) => match first {
-                Value::Str(name) => Ok(Value::Bool(set.contains(&*name))),
+                Value::Str(name) if set.contains(&*name) => Ok(Value::Bool(true)),
+                Value::Str(name) => call.run.check_api_version(&name).map(|()| Value::Bool(false)),
                 _ => Ok(Value::Bool(false)),
             },
             Self::Time(time) => time.call(name, args).ok_or_else(unknown),

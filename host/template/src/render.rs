@@ -12,6 +12,7 @@ use crate::{
     error::Error,
     exec::{self, Run, Templates},
     funcs,
+    generated::Tracker,
     limits::{Limit, Limits},
     manifest::{self, Manifest},
     object::Object,
@@ -162,6 +163,14 @@ pub trait Lookup {
     /// Any text fails the render, with `error calling lookup: ` in front: a read that is not granted or failed, or a kind
     /// that the server does not know ([`unknown_kind`]).
     fn lookup(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Result<Json, String>;
+
+    /// Called before `.Capabilities.APIVersions.Has` returns false for `name`.
+    ///
+    /// # Errors
+    /// If the cluster may serve it after all. The text fails the render.
+    fn check_api_version(&self, _name: &str) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 /// Helm's words for a kind that the server does not know; `why` is what the server said.
@@ -197,7 +206,8 @@ pub struct Input<'a> {
     pub capabilities: Capabilities,
     /// What `now` answers, in milliseconds since 1970.
     pub now_unix_ms: i64,
-    /// Where all randomness comes from. A seed that stays the same for a release keeps its manifests stable.
+    /// Where all randomness comes from. Do not reuse it for different input: values would move between fields.
+    /// [`render_release`](crate::render_release) keeps generated values instead.
     pub seed: [u8; 32],
     /// Whether the values are rendered although they do not fit the `values.schema.json` of a chart.
     pub skip_schema_validation: bool,
@@ -295,9 +305,17 @@ pub fn render(input: &Input<'_>) -> Result<Rendered, Error> {
 /// # Errors
 /// As [`render`].
 pub fn render_with(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
+    render_tracked(input, options, None)
+}
+
+pub(crate) fn render_tracked(
+    input: &Input<'_>,
+    options: &Options,
+    tracker: Option<&mut Tracker>,
+) -> Result<Rendered, Error> {
     // Evaluation recurses once per nested template or block. It gets a stack of its own, sized for the depth that the
     // limits allow, so that neither a small thread nor a debug build can overflow.
-    stacker::grow(stack_bytes(&input.limits), || render_here(input, options))
+    stacker::grow(stack_bytes(&input.limits), || render_here(input, options, tracker))
 }
 
 fn stack_bytes(limits: &Limits) -> usize {
@@ -339,11 +357,14 @@ fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
     Run::new(&input.limits, input.lookup, input.deadline, input.now_unix_ms, input.seed, options)
 }
 
-fn render_here(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
+fn render_here(input: &Input<'_>, options: &Options, tracker: Option<&mut Tracker>) -> Result<Rendered, Error> {
     let mut warnings = Vec::new();
     let plan = plan(input, options, &mut warnings)?;
     let templates = if options.skip_templates { &[] } else { plan.templates.as_slice() };
-    let outputs = evaluate(&mut new_run(input, options), templates)?;
+    let mut run = new_run(input, options);
+    run.tracker = tracker;
+    let outputs = evaluate(&mut run, templates)?;
+    drop(run);
     let files = as_text(&outputs);
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use super::{At, Call, Cause, Exec, Fault, Function, Operand, State, funcs, gofmt};
 use crate::{
+    generated::{Frame, intercept},
     object::Member,
     parse::ast::Expr,
     value::{Elem, MapKind, Value},
@@ -121,7 +122,9 @@ impl<'t> State<'_, 't, '_> {
         if name == "and" || name == "or" {
             return self.and_or(dot, function, args, last);
         }
-        self.invoke(dot, name, function.sig, &function.call, at, args, last)
+        let tree = self.tree;
+        let site = || Frame::call(tree, at.pos());
+        self.invoke(dot, name, function.sig, &|call, args| intercept(call, function, args, site), at, args, last)
     }
 
     /// `and` and `or` stop at the first argument that decides.

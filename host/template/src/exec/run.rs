@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 
 use crate::{
     exec::Fault,
+    generated::{Frame, Mode, Tracker},
     limits::{Limit, Limits},
     options::Options,
     render::Lookup,
@@ -38,6 +39,7 @@ pub(crate) struct Run<'r> {
     pub(crate) options: &'r Options,
     pub(crate) now_unix_ms: i64,
     pub(crate) rng: ChaCha12Rng,
+    pub(crate) tracker: Option<&'r mut Tracker>,
     /// Nested `include`s by name; Helm allows a thousand.
     pub(crate) included: HashMap<Rc<str>, u32>,
     /// Shared, because a clone of a `Regex` starts with an empty search cache.
@@ -69,6 +71,7 @@ impl<'r> Run<'r> {
             options,
             now_unix_ms,
             rng: ChaCha12Rng::from_seed(seed),
+            tracker: None,
             included: HashMap::new(),
             regexes: HashMap::new(),
             steps: 0,
@@ -78,6 +81,10 @@ impl<'r> Run<'r> {
             depth: 0,
             changed: Vec::new(),
         }
+    }
+
+    pub(crate) fn check_api_version(&self, name: &str) -> Result<(), Fault> {
+        self.lookup.check_api_version(name).map_err(Fault::message)
     }
 
     /// An object of the cluster, or a list when the name is empty. The same question has the same answer for the whole
@@ -111,6 +118,23 @@ impl<'r> Run<'r> {
         self.charge(bytes as u64 / 64)?;
         self.allocate(bytes)?;
         answer.map_err(Fault::Message)
+    }
+
+    pub(crate) fn push_frame(&mut self, frame: impl FnOnce() -> Frame) {
+        if let Some(tracker) = &mut self.tracker {
+            tracker.frames.push(frame());
+        }
+    }
+
+    pub(crate) fn pop_frame(&mut self) {
+        if let Some(tracker) = &mut self.tracker {
+            tracker.frames.pop();
+        }
+    }
+
+    /// Whether generated values are thrown away, so that they need no strength.
+    pub(crate) fn uses_placeholders(&self) -> bool {
+        self.tracker.as_ref().is_some_and(|tracker| tracker.mode == Mode::Placeholder)
     }
 
     pub(crate) fn step(&mut self) -> Result<(), Limit> {

@@ -1,7 +1,7 @@
 //! Digests, passwords and certificates. What needs randomness takes it from the seed of the input.
 
 mod aes_cbc;
-pub(super) mod certificate;
+pub(crate) mod certificate;
 mod derive;
 
 use rand_chacha::rand_core::Rng as _;
@@ -13,6 +13,7 @@ use crate::{exec::Fault, value::Value};
 /// The cost of hashing a password with bcrypt's default of 2^10 rounds, in steps: some tens of milliseconds.
 const BCRYPT_STEPS: u64 = 50_000;
 const BCRYPT_COST: u32 = 10;
+const BCRYPT_COST_MIN: u32 = 4;
 
 pub(super) const FUNCTIONS: &[Entry] = &[
     ("sha1sum", "s", |call, args| digest(call, args, |bytes| hex(&sha1::Sha1::digest(bytes)))),
@@ -35,7 +36,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("decryptAES", "ss", aes_cbc::decrypt),
 ];
 
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     use std::fmt::Write as _;
     bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
         let _ = write!(out, "{byte:02x}");
@@ -65,7 +66,8 @@ fn bcrypt(call: &mut Call<'_, '_>, password: &[u8]) -> Result<String, Fault> {
     if password.len() > 72 {
         return Ok("failed to encrypt string with bcrypt: bcrypt: password length exceeds 72 bytes".into());
     }
-    match bcrypt::hash_with_salt(password, BCRYPT_COST, salt) {
+    let cost = if call.run.uses_placeholders() { BCRYPT_COST_MIN } else { BCRYPT_COST };
+    match bcrypt::hash_with_salt(password, cost, salt) {
         Ok(parts) => Ok(parts.format_for_version(bcrypt::Version::TwoA)),
         Err(error) => Ok(format!("failed to encrypt string with bcrypt: {error}")),
     }

@@ -6,6 +6,7 @@
 mod der;
 mod fermat;
 mod generate;
+pub(crate) mod inspect;
 mod key;
 mod prime;
 
@@ -28,6 +29,7 @@ const CERTIFICATE_STEPS: u64 = 5_000;
 pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
     ("genPrivateKey", "s", |call, args| {
         let pem = match s(args, 0) {
+            "" | "rsa" | "dsa" if call.run.uses_placeholders() => generate::ecdsa(call.run)?.to_pem()?,
             "" | "rsa" => generate::rsa(call.run, 4096)?.to_pem()?,
             "dsa" => generate::dsa_pem(call.run)?,
             "ecdsa" => generate::ecdsa(call.run)?.to_pem()?,
@@ -77,7 +79,11 @@ pub(in crate::funcs) const FUNCTIONS: &[Entry] = &[
 ];
 
 fn new_key(call: &mut Call<'_, '_>) -> Result<PrivateKey, Fault> {
+    if let Some(pem) = call.run.tracker.as_mut().and_then(|tracker| tracker.reused_key.take()) {
+        return PrivateKey::from_pem(call.run, &pem);
+    }
     match call.run.options.certificate_keys {
+        _ if call.run.uses_placeholders() => generate::ecdsa(call.run),
         CertificateKeys::Rsa => generate::rsa(call.run, 2048),
         CertificateKeys::Ecdsa => generate::ecdsa(call.run),
     }

@@ -1,7 +1,7 @@
 //! Private keys from the seed of a render.
 //!
-//! Every key takes 32 bytes from the random stream, whatever its type. Keys are generated again on each render, so any
-//! change to this derivation replaces the keys of installed releases.
+//! Every key takes 32 bytes from the random stream, whatever its type. Importing the keys of a 0.1.0 release
+//! depends on this derivation.
 
 use crypto_bigint::{BoxedUint, NonZero, Resize as _, modular::BoxedMontyForm};
 use rand_chacha::{

@@ -1,0 +1,176 @@
+//! The stored form of generated values.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::fields::Field;
+use crate::{funcs::crypto::certificate::inspect, object::Object, value::Value};
+
+/// How much is kept of values whose fields are not rendered at present. Release records are limited in size.
+const DORMANT_BYTES_MAX: usize = 64 << 10;
+/// A shorter string may occur in a field by chance.
+pub(super) const DISTINCTIVE_BYTES: usize = 8;
+
+/// The generated values of a release. The serialized form contains them in clear text.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct GeneratedValues {
+    /// The seed of placeholders. It is fixed, so that the same templates always lead to the same fields.
+    pub(super) salt: Option<[u8; 32]>,
+    pub(super) entries: Vec<Entry>,
+}
+
+/// One call of a generating function, and its result.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    /// The function, with the arguments that decide the shape of its result: `randAlphaNum 16`.
+    pub(super) function: String,
+    /// Digest of the includes and loop items that led to the call. Unique in a render.
+    pub(super) path: String,
+    /// Digest of the loop items alone.
+    pub(super) loops: String,
+    /// Digest of all arguments; unknown for an imported value.
+    pub(super) arguments: Option<String>,
+    pub(super) value: Output,
+    /// Where the value landed, if that could be determined.
+    pub(super) fields: Option<Vec<Landing>>,
+    /// Whether the last render did not use it.
+    pub(super) dormant: bool,
+}
+
+/// A field that depends on a value.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Landing {
+    pub(super) field: Field,
+    /// The word before the value, which tells the values of one file apart. It may be empty.
+    pub(super) label: String,
+    /// Whether the field contains the value unchanged.
+    pub(super) verbatim: bool,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Output {
+    Int(i64),
+    Text(String),
+    Certificate { cert: String, key: String },
+}
+
+impl GeneratedValues {
+    pub(super) fn new(salt: [u8; 32], mut entries: Vec<Entry>, mut unused: Vec<Entry>) -> Self {
+        unused.retain(|entry| entry.field_names().next().is_some());
+        unused.sort_by_key(|entry| !entry.field_names().any(Field::is_secret));
+        let mut room = DORMANT_BYTES_MAX;
+        for entry in unused {
+            let entry = Entry { dormant: true, ..entry };
+            if let Some(left) = room.checked_sub(serde_json::json!(entry).to_string().len()) {
+                room = left;
+                entries.push(entry);
+            }
+        }
+        Self { salt: (!entries.is_empty()).then_some(salt), entries }
+    }
+
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// The strings and private keys to redact. Parts of object names are public, and are left out.
+    pub fn secrets(&self) -> impl Iterator<Item = &str> {
+        let secret = self.entries.iter().filter(|entry| !entry.field_names().any(|it| it.path == "/metadata/name"));
+        secret.filter_map(|entry| match &entry.value {
+            Output::Text(text) | Output::Certificate { key: text, .. } => Some(text.as_str()),
+            Output::Int(_) => None,
+        })
+    }
+
+    /// When the next certificate is due for renewal, in milliseconds since 1970.
+    pub fn next_renewal_unix_ms(&self) -> Option<i64> {
+        let used = self.entries.iter().filter(|it| !it.dormant && it.fields.as_ref().is_none_or(|it| !it.is_empty()));
+        used.filter_map(|entry| entry.value.renewal_unix_ms()).min()
+    }
+
+    /// Forgets the values of a Secret, or of one of its keys, so that the next render generates new ones. Returns whether
+    /// there were any. Values that the templates read with `lookup` do not count.
+    pub fn rotate(&mut self, secret: &str, key: Option<&str>) -> bool {
+        let before = self.entries.len();
+        self.entries.retain(|entry| {
+            let mut keys = entry.field_names().filter_map(Field::secret_key);
+            entry.dormant || !keys.any(|found| found.0 == secret && key.is_none_or(|key| found.1 == key))
+        });
+        self.entries.len() < before
+    }
+}
+
+impl fmt::Debug for GeneratedValues {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "GeneratedValues({})", self.entries.len())
+    }
+}
+
+impl Entry {
+    pub(super) fn landings(&self) -> &[Landing] {
+        self.fields.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn field_names(&self) -> impl Iterator<Item = &Field> {
+        self.landings().iter().map(|landing| &landing.field)
+    }
+
+    /// Whether a field that contained the value now contains something else.
+    pub(super) fn is_replaced(&self, live: impl Fn(&Field) -> Option<String>) -> bool {
+        let mut texts = self.landings().iter().filter(|it| it.verbatim).filter_map(|it| live(&it.field));
+        texts.any(|text| self.value.position_in(&text).is_none())
+    }
+}
+
+impl Output {
+    pub(super) fn of(value: &Value) -> Option<Self> {
+        match value {
+            Value::Int(number) => Some(Self::Int(*number)),
+            Value::Str(text) => Some(Self::Text(text.to_string())),
+            Value::Object(object) => match &**object {
+                Object::Certificate { cert, key } => Some(Self::Certificate { cert: cert.clone(), key: key.clone() }),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    pub(super) fn to_value(&self) -> Value {
+        match self.clone() {
+            Self::Int(number) => Value::Int(number),
+            Self::Text(text) => Value::str(text),
+            Self::Certificate { cert, key } => Value::object(Object::Certificate { cert, key }),
+        }
+    }
+
+    pub(super) fn parts(&self) -> [&str; 2] {
+        match self {
+            Self::Int(_) => ["", ""],
+            Self::Text(text) => [text, ""],
+            Self::Certificate { cert, key } => [cert, key],
+        }
+    }
+
+    /// Where a text contains the value. PEM is recognized by its first line of data, which survives indentation.
+    pub(super) fn position_in(&self, text: &str) -> Option<usize> {
+        self.parts().into_iter().find_map(|part| {
+            let needle = if part.starts_with("-----BEGIN") { part.lines().nth(1)? } else { part };
+            (DISTINCTIVE_BYTES..=text.len()).contains(&needle.len()).then(|| text.find(needle))?
+        })
+    }
+
+    pub(super) fn lacks_key(&self) -> bool {
+        matches!(self, Self::Certificate { key, .. } if key.is_empty())
+    }
+
+    /// A certificate is renewed 30 days before it expires, but not before two thirds of its lifetime.
+    pub(super) fn renewal_unix_ms(&self) -> Option<i64> {
+        const MARGIN_MS: i64 = 30 * 86_400_000;
+        let Self::Certificate { cert, .. } = self else { return None };
+        let (start, end) = inspect::validity_unix_ms(cert)?;
+        (end > start).then(|| end - MARGIN_MS.min((end - start) / 3))
+    }
+}

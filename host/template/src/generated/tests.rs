@@ -1,0 +1,198 @@
+//! A release against a simulated cluster.
+
+mod histories;
+
+use serde_json::json;
+
+use super::*;
+use crate::{CertificateKeys, Files, funcs::crypto::certificate::inspect};
+
+const DAY: i64 = 86_400_000;
+
+#[derive(Default)]
+struct FakeRelease {
+    files: Files,
+    state: ReleaseState,
+    live: Vec<Json>,
+    now: i64,
+    renders: u8,
+}
+
+impl Lookup for FakeRelease {
+    fn lookup(&self, _: &str, kind: &str, _: &str, name: &str) -> Result<Json, String> {
+        Ok(self
+            .live
+            .iter()
+            .find(|it| it["kind"] == kind && it["metadata"]["name"] == name)
+            .cloned()
+            .unwrap_or_default())
+    }
+}
+
+fn options() -> Options {
+    Options { certificate_keys: CertificateKeys::Ecdsa, ..Options::default() }
+}
+
+impl FakeRelease {
+    fn new(template: &str) -> Self {
+        let mut release = Self { now: 20_000 * DAY, ..Self::default() };
+        release.publish("a.yaml", template);
+        release
+    }
+
+    fn publish(&mut self, file: &str, template: &str) {
+        self.files = Files([(format!("templates/{file}"), template.into())].into());
+    }
+
+    fn input(&self, values: &Json) -> Input<'_> {
+        let first = Input::first(&self.files, "r", "ns");
+        Input { values: values.clone(), seed: [self.renders; 32], now_unix_ms: self.now, lookup: self, ..first }
+    }
+
+    fn apply(&mut self, rendered: &Rendered) {
+        self.state = ReleaseState::default();
+        self.state.deployed = rendered.manifests.iter().map(|it| it.object.clone()).collect();
+        self.live = self.state.deployed.iter().cloned().map(lookups::as_served).collect();
+        self.renders += 1;
+    }
+
+    fn deploy(&mut self, values: &Json) -> ReleaseRender {
+        let output = render_release(&self.input(values), &options(), &self.state).unwrap();
+        self.apply(&output.rendered);
+        self.state.values = serde_json::from_str(&json!(output.values).to_string()).unwrap();
+        output
+    }
+
+    /// Deploys with one random stream, as 0.1.0 did.
+    fn deploy_from_stream(&mut self, values: &Json) {
+        let seed = [200; 32];
+        self.apply(&crate::render_with(&Input { seed, ..self.input(values) }, &options()).unwrap());
+        (self.state.import_from, self.state.import_seed) = (self.state.deployed.clone(), Some(seed));
+    }
+
+    fn get(&self, name: &str, key: &str) -> String {
+        let mut fields = Fields::of(&self.live, "ns").0.into_iter();
+        fields.find(|(field, _)| field.object.name == name && field.data_key() == Some(key)).unwrap().1
+    }
+}
+
+fn secret(name: &str, data: &str) -> String {
+    format!(
+        "\n---\napiVersion: v1\nkind: Secret\nmetadata:\n  name: {name}\nstringData:\n  {}\n",
+        data.replace('\n', "\n  ")
+    )
+}
+
+fn certificates() -> String {
+    r#"{{ $ca := genCA "ca" 365 }}{{ $tls := genSignedCert "web" nil (list .Values.host) 90 $ca }}"#.to_owned()
+        + &secret("tls", "ca: {{ $ca.Cert | quote }}\ncrt: {{ $tls.Cert | quote }}\nkey: {{ $tls.Key | quote }}")
+}
+
+#[test]
+fn certificates_are_reissued_with_their_keys_for_new_names_and_near_expiry() {
+    let mut release = FakeRelease::new(&certificates());
+    let start = release.now;
+    assert_eq!(release.deploy(&json!({"host": "a"})).values.next_renewal_unix_ms(), Some(start + 60 * DAY));
+    let first_ca = release.get("tls", "ca");
+    for (day, host, changed) in [
+        (59, "a", [false, false, false]),
+        (60, "a", [false, true, false]),
+        (61, "b", [false, true, false]),
+        (335, "b", [true, true, false]),
+        (336, "b", [false, false, false]),
+    ] {
+        let before = ["ca", "crt", "key"].map(|key| (key, release.get("tls", key)));
+        release.now = start + day * DAY;
+        release.deploy(&json!({"host": host}));
+        assert_eq!(before.map(|(key, old)| release.get("tls", key) != old), changed, "day {day}");
+    }
+    assert_eq!(inspect::validity_unix_ms(&release.get("tls", "crt")), Some((start + 335 * DAY, start + 425 * DAY)));
+    assert!(inspect::same_key(&first_ca, &release.get("tls", "ca")));
+}
+
+#[test]
+fn a_ca_imported_without_its_key_is_replaced_only_when_it_has_to_sign() {
+    for knows_seed in [true, false] {
+        let mut release = FakeRelease::new(&certificates());
+        release.deploy_from_stream(&json!({"host": "a"}));
+        release.state.import_seed.take_if(|_| !knows_seed);
+        let (before, ca, key) = (release.live.clone(), release.get("tls", "ca"), release.get("tls", "key"));
+        release.now += DAY;
+        release.deploy(&json!({"host": "a"}));
+        assert_eq!(release.live, before);
+        release.deploy(&json!({"host": "b"}));
+        assert_eq!((release.get("tls", "ca") == ca, release.get("tls", "key")), (knows_seed, key));
+    }
+}
+
+#[test]
+fn every_generator_keeps_its_value_after_an_import_and_in_a_renamed_file() {
+    let calls = [
+        "randAlpha 3",
+        "randNumeric 9",
+        "randAscii 12",
+        "randBytes 16",
+        "randInt 0 1000",
+        "uuidv4",
+        "print (randAlpha 1) (randAlphaNum 12) | shuffle",
+        r#"encryptAES "key" "text""#,
+        r#"htpasswd "me" (randAlpha 9)"#,
+        r#"genPrivateKey "ed25519""#,
+        r#"(genSelfSignedCert "a" nil nil 9).Key"#,
+    ];
+    let data: Vec<_> = calls.iter().enumerate().map(|(i, call)| format!("k{i}: {{{{ {call} | quote }}}}")).collect();
+    let template = secret("all", &data.join("\n")) + &secret("x-{{ randAlpha 5 | lower }}", "a: {{ uuidv4 }}");
+    let mut release = FakeRelease::new(&template);
+    release.deploy_from_stream(&json!({}));
+    let before = release.live.clone();
+    for file in ["a.yaml", "b.yaml"] {
+        release.publish(file, &template);
+        release.deploy(&json!({}));
+        assert_eq!(release.live, before, "{file}");
+    }
+}
+
+#[test]
+fn an_import_does_not_trust_a_stream_that_has_shifted() {
+    let data = "new: x{{ if .Values.on }}{{ randAlpha 9 }}{{ end }}\nurl: db://me:{{ randAlpha 9 }}@{{ .Values.on }}\n\
+                hash: {{ randAlpha 9 | sha1sum | quote }}";
+    let mut release = FakeRelease::new(&secret("s", data));
+    release.deploy_from_stream(&json!({"on": false}));
+    let url = release.get("s", "url");
+    let output = release.deploy(&json!({"on": true}));
+    assert_eq!(release.get("s", "url"), url.replace("@false", "@true"));
+    assert!(!url.contains(&release.get("s", "new")[1..]));
+    assert_eq!(Vec::from_iter(output.new_secret_keys.iter().map(|(_, key)| key)), ["hash", "new"]);
+}
+
+const KEPT: &str = r#"{{ define "kept" }}{{ with lookup "v1" "Secret" "ns" "s" }}{{ .data.a | b64dec }}{{ else }}{{ randAlpha 9 }}{{ end }}{{ end }}"#;
+
+#[test]
+fn a_mask_repeats_a_render_unless_somebody_edited_the_secret() {
+    let checksum = secret("pod", r#"sum: {{ include "kept" . | sha1sum | quote }}"#);
+    let mut release = FakeRelease::new(&[KEPT, &secret("s", r#"a: {{ include "kept" . }}"#), &checksum].concat());
+    release.state.lookup_mask = release.deploy(&json!({})).lookup_mask;
+    let (before, first) = (release.live.clone(), release.get("s", "a"));
+    release.state.lookup_mask = release.deploy(&json!({})).lookup_mask;
+    assert_eq!(release.live, before);
+
+    release.live[0]["data"]["a"] = "bWluZQ==".into();
+    let output = release.deploy(&json!({}));
+    assert_eq!(release.get("s", "a"), "mine");
+    assert!(output.values.secrets().all(|value| value != first), "a replaced password cannot come back");
+}
+
+#[test]
+fn only_output_that_depends_on_the_seed_counts_as_predictable() {
+    for (template, expected) in [
+        (secret("s", "a: {{ randAlpha 9 }}"), true),
+        (secret("s", "a: x{{ randAlpha 9 | sha1sum }}"), true),
+        (secret("s", r#"a: {{ "given" | default (randAlpha 9) }}"#), false),
+        ("{apiVersion: v1, kind: Pod, metadata: {name: 't{{ randNumeric 5 }}'}}".to_owned(), false),
+    ] {
+        let release = FakeRelease::new(&template);
+        let input = release.input(&json!({}));
+        let (rendered, found) = render_detecting_secrets(&input, &options()).unwrap();
+        assert_eq!((found, rendered.files), (expected, crate::render(&input).unwrap().files));
+    }
+}
