@@ -158,7 +158,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
         kube_version,
         api_versions,
     };
-    Ok(driver::render_package(&package, view, &template::NoLookup)?)
+    Ok(driver::render_package(&package, view, args.random)?)
 }
 
 fn chart(args: &Render) -> Result<template::Rendered, Report> {
@@ -201,7 +201,7 @@ fn chart(args: &Render) -> Result<template::Rendered, Report> {
     };
     let mut options = template::Options::default();
     options.skip_crd_parsing = true;
-    template::render_with(&input, &options).map_err(|error| report(&error))
+    driver::render_offline(&input, &options, args.random).map_err(|error| report(&error))
 }
 
 /// A failure of a template for the user.

@@ -23,6 +23,15 @@ use crate::cli::{barbless, text};
 use crate::operator::{condition, eventually};
 use crate::world::{root, sandbox};
 
+/// The released component whose hook `token` generates `internal.token`, and the rest of its package.
+pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
+    let mut source = barbless::bundle::read(&fixture("package")).unwrap();
+    source
+        .insert("hooks/compat-hooks.wasm", std::fs::read(RecordedState::unpack().path("compat-hooks.wasm")).unwrap())
+        .unwrap();
+    source
+}
+
 fn fixture(name: &str) -> PathBuf {
     root().join("tests/compat/0.1.0").join(name)
 }

@@ -13,13 +13,13 @@ pub(crate) mod chart;
 mod helm;
 mod hooks;
 mod host;
-mod identity;
+pub(crate) mod identity;
 mod life;
 mod load;
 mod order;
 mod pitfalls;
 mod recovery;
-mod site;
+pub(crate) mod site;
 mod tap;
 mod tracking;
 

@@ -2,5 +2,6 @@
 
 mod crds;
 mod discovery;
+mod generated;
 mod local_failures;
 mod mistakes;

@@ -164,7 +164,11 @@ fn relay(config: kube::Config) -> Relay {
             };
             let request = axum::http::Request::from_parts(parts, kube::client::Body::from(bytes));
             match client.send(request).await {
-                Ok(response) => response.map(axum::body::Body::new),
+                Ok(mut response) => {
+                    // The body is decoded already. Served on a port, it gets a framing of its own.
+                    response.headers_mut().remove(axum::http::header::TRANSFER_ENCODING);
+                    response.map(axum::body::Body::new)
+                }
                 Err(error) => (StatusCode::BAD_GATEWAY, error.to_string()).into_response(),
             }
         })

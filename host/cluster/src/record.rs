@@ -24,14 +24,17 @@ use crate::error::Error;
 use crate::limits::RECORD_BYTES;
 use crate::request::label;
 
+mod chart_files;
 mod codec;
 mod fields;
 mod identity;
 mod manifest;
 mod store;
+mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
+pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
 
@@ -71,8 +74,7 @@ pub struct Record {
     pub digest: String,
     /// Digest of the plan that a rollback set aside: as long as the package renders it, there is nothing to upgrade.
     pub set_aside: Option<String>,
-    /// Seed of random functions of its templates, in hexadecimal digits. It stays the same in all revisions, and is as
-    /// secret as what templates make of it.
+    /// Seed of the random stream of a release that 0.1.0 installed, in hexadecimal. It is as secret as its passwords.
     pub seed: Option<String>,
     /// What hooks have set in the values that it was rendered with, or since then: the next process begins with it.
     pub patches: Patches,

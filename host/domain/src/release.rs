@@ -31,6 +31,7 @@ mod names;
 mod order;
 mod output;
 mod removal;
+pub mod rendering;
 pub mod stale;
 mod status;
 #[cfg(test)]

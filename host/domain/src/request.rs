@@ -24,6 +24,10 @@ pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
 pub const TAKE_OVER: &str = "packages.deckhouse.io/take-over";
 /// `true`: a take-over may delete or recreate objects, restart Pods and replace Secret data.
 pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow-changes";
+/// `true`: generated values that no release record has are read back from the existing Secrets.
+pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";
+/// `NAME[/KEY][@TAG]`, separated by commas: the generated values of these Secrets are replaced, once for each item.
+pub const ROTATE_SECRETS: &str = "packages.deckhouse.io/rotate-secrets";
 /// What is to be done about fields that other managers have.
 pub const FIELD_CONFLICTS: &str = "packages.deckhouse.io/field-conflicts";
 
@@ -67,6 +71,10 @@ impl Requests {
             // Setting it retries a blocked take-over at once.
             retry.push_str(TAKE_OVER_ALLOW_CHANGES);
         }
+        if yes(KEEP_SECRETS) {
+            retry.push_str(KEEP_SECRETS);
+        }
+        retry.push_str(text(ROTATE_SECRETS).unwrap_or_default());
         let rollback_to = text(ROLLBACK_TO).and_then(|value| {
             // A sign or a space is no number of Helm's.
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());

@@ -84,6 +84,12 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         .await
         .map_err(|error| transient(cluster_failure(error)))?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
+    let redactor = &context.instance.redactor;
+    for record in deployed.into_iter().chain(history.last()) {
+        redactor.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
+        redactor.add_settings(&record.settings, Some(&loaded.package));
+        redactor.add_objects(record.objects.iter().map(|it| &it.object));
+    }
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
     let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;
     if upgrades
@@ -103,10 +109,11 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
-    let helm_values = records::helm_values(context, &history).await.map_err(transient)?;
+    let (helm_values, hook_values) = records::values(context, &history).await.map_err(transient)?;
     let mut data = context.instance.data();
+    data.released_settings = history.last().map(|record| record.settings.clone()).unwrap_or_default();
     data.helm_values = helm_values;
-    data.recorded = history.into_iter().next_back().map(|last| last.patches).unwrap_or_default();
+    data.recorded = hook_values;
     data.candidate = Some(Arc::new(loaded));
     Ok(facts)
 }
@@ -234,7 +241,9 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
         let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
         restored(package, settings, &patches)
     };
-    let values = match restore(data.wanted.clone()) {
+    let settings = if data.wanted.is_null() { &data.released_settings } else { &data.wanted };
+    context.instance.redactor.add_settings(settings, Some(&candidate.package));
+    let values = match restore(settings.clone()) {
         Ok((values, unfit)) if !refused => {
             tell(context, &unfit);
             Some(values)
@@ -287,9 +296,15 @@ fn values_of(
     Values::new(package, settings, patches, applied, bytes)
 }
 
-/// One line for each requirement of the package in force that is not met.
-pub(super) fn unmet_requirements(context: &Context) -> Vec<String> {
-    context.instance.current().map(|package| unmet_by(context, &package)).unwrap_or_default()
+/// One line for each requirement of the package in force that is not met, and why they are unknown if they are.
+pub(super) fn check_requirements(context: &Context) -> (Vec<String>, Option<Failure>) {
+    let Ok(current) = context.instance.current() else { return Default::default() };
+    let manifest = &current.package.manifest;
+    let locked = context.services.platform.borrow();
+    let (platform, absent) = (locked.clone().seen_by(&manifest.name), context.instance.absent_modules.borrow().clone());
+    drop(locked);
+    let unmet = manifest.requirements.unmet(&platform).iter().map(ToString::to_string).collect();
+    (unmet, manifest.requirements.unknown(&platform, &absent))
 }
 
 fn unmet_by(context: &Context, package: &LoadedPackage) -> Vec<String> {
@@ -327,7 +342,7 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
     let take_over = context.instance.data().take_over;
     if take_over {
         let history = records::read(context, true).await.map_err(transient)?;
-        helm_values = records::helm_values(context, &history).await.map_err(transient)?;
+        (helm_values, _) = records::values(context, &history).await.map_err(transient)?;
     }
     configure_with(context, settings, &helm_values).await
 }
@@ -344,6 +359,13 @@ pub(super) async fn follow_helm_values(
     Box::pin(configure_with(context, settings, helm_values)).await
 }
 
+/// Computes the values again with these values of hooks.
+pub(super) async fn replace_hook_values(context: &Arc<Context>, patches: Patches) -> Result<(), Failure> {
+    context.instance.data().unrestored = Some(patches);
+    let settings = context.instance.data().wanted.clone();
+    configure(context, settings).await
+}
+
 async fn configure_with(
     context: &Arc<Context>,
     settings: Value,
@@ -351,6 +373,7 @@ async fn configure_with(
 ) -> Result<(), Failure> {
     let package = context.instance.current()?;
     let (layered, settings) = with_helm_values(&package.package, settings, helm_values);
+    context.instance.redactor.add_settings(&settings, Some(&package.package));
     // What hooks have set stays; rules that compare, compare with what was applied last.
     let compute = || {
         let data = context.instance.data();

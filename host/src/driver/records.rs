@@ -1,8 +1,9 @@
 //! Reads the history of a release, and the identity that follows from it.
 
-use barbless_cluster::{Record, RecordError};
+use barbless_cluster::{Record, RecordError, SuspendedRelease};
 use barbless_domain::event::Failure;
-use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
 
 use super::Context;
@@ -27,15 +28,29 @@ pub(super) async fn read(context: &Context, take_over: bool) -> Result<Vec<Recor
     Ok(history)
 }
 
-/// The identity of an installed or suspended release; nothing before the first installation.
-pub(super) async fn identity(context: &Context, history: &[Record]) -> Result<Option<ReleaseIdentity>, Failure> {
-    if history.is_empty() && !context.instance.id.is_module() {
-        return context.services.cluster.suspended_identity(&context.instance.id).await.map_err(cluster_failure);
+/// What a suspension saved, until a revision of the resumed release succeeds.
+pub(super) async fn suspended(context: &Context, history: &[Record]) -> Result<Option<SuspendedRelease>, Failure> {
+    if history.iter().any(|record| record.status == ReleaseStatus::Deployed) {
+        return Ok(None);
     }
-    Ok(Record::identity_of(history))
+    context.services.cluster.suspended_release(&context.instance.id).await.map_err(cluster_failure)
 }
 
-/// The values that the release has from Helm.
-pub(super) async fn helm_values(context: &Context, history: &[Record]) -> Result<Map<String, Value>, Failure> {
-    Ok(identity(context, history).await?.map(|identity| identity.helm_values).unwrap_or_default())
+/// The values that the release has from Helm and from its hooks.
+pub(super) async fn values(context: &Context, history: &[Record]) -> Result<(Map<String, Value>, Patches), Failure> {
+    Ok(match Record::identity_of(history) {
+        Some(identity) => (identity.helm_values, Record::patches_of(history)),
+        None => {
+            suspended(context, history).await?.map(|it| (it.identity.helm_values, it.hook_values)).unwrap_or_default()
+        }
+    })
+}
+
+/// Saves what the release needs to resume after its records are deleted.
+pub(super) async fn save_for_resume(context: &Context, history: &[Record]) -> Result<(), Failure> {
+    let Some(mut release) = SuspendedRelease::of(history) else { return Ok(()) };
+    if let Some(values) = context.instance.data().valid_values() {
+        release.hook_values = values.patches().clone();
+    }
+    context.services.cluster.save_suspended_release(&context.instance.id, &release).await.map_err(cluster_failure)
 }

@@ -7,9 +7,10 @@ use std::time::Duration;
 use barbless_cluster::{AfterRemoval, Change, DeployError, NewRevision, Progress, Record, ReleaseOptions};
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Event, Failure, Released, Rendered};
-use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::limits;
+use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
@@ -17,21 +18,17 @@ use barbless_domain::release::{
     conflict, history,
 };
 use barbless_domain::values::{self, Patches};
-use barbless_domain::{limits, resources};
 use barbless_health::readiness;
-use barbless_template as template;
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::adoption::Adoption;
-use super::instance::{Instance, LoadedPackage};
-use super::lookup::ClusterLookup;
-use super::permissions::{self, Purpose};
-use super::render::{RENDER_DEADLINE, View, default_release_name, render_with_own_crds};
-use super::seed::Seed;
-use super::{Context, delete_hooks, health, records};
+use super::instance::Instance;
+use super::manifests::ReleaseRenderer;
+use super::render::default_release_name;
+use super::{Context, delete_hooks, generated, health, permissions, records};
 use crate::notice::Notice;
 
 /// Field manager of everything that is rendered.
@@ -52,7 +49,9 @@ pub(crate) struct Planned {
     notes: String,
     /// What every revision of the release is rendered with.
     identity: ReleaseIdentity,
-    /// Whether a suspension may have left a saved identity.
+    /// When a generated certificate is due for renewal.
+    next_renewal: Option<Time>,
+    /// Whether a suspension left a saved state.
     resumes: bool,
 }
 
@@ -83,20 +82,30 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     let record = history.last();
     let action = action(&history);
     let id = &context.instance.id;
-    let stored = records::identity(context, &history).await?;
+    let suspended = records::suspended(context, &history).await?;
+    let resumes = suspended.is_some();
+    let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
     let is_stored = stored.is_some();
     let mut identity = stored
         .unwrap_or_else(|| ReleaseIdentity::new(default_release_name(&package.package, id.namespace(), id.name())));
     super::package::follow_helm_values(context, &identity.helm_values).await?;
-    let seed = context.instance.seed(identity.seed.as_deref().and_then(Seed::parse))?;
-    identity.seed = Some(seed.to_string());
     let adoption = Adoption::pending(context, &history).await?;
-    let mut made = rendered_objects(context, &package, record, action, &identity, seed).await?;
-    if let Some(adoption) = &adoption {
-        let other_seed = Seed(seed.0.map(|byte| !byte));
-        let reseeded = rendered_objects(context, &package, record, action, &identity, other_seed).await?;
-        identity.pinned_annotations = pin_annotations(&adoption.helm.objects, &made.objects, &reseeded.objects);
+    let state = generated::load(context, &history, suspended, &mut identity).await?;
+    let renderer = ReleaseRenderer { context, package: &package, history: &history, identity: &identity, action };
+    let mut made = match &adoption {
+        // Its own check reports Secrets that would change.
+        Some(adoption) => {
+            let (made, reseeded) = (Box::pin(renderer.manifests(&state)).await?, Box::pin(renderer.reseeded()).await?);
+            identity.pinned_annotations = pin_annotations(&adoption.helm.objects, &made.objects, &reseeded.objects);
+            made
+        }
+        None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
+    };
+    for warning in &made.warnings {
+        context.notice(Notice::Progress { text: format!("templates: {warning}") });
     }
+    let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
+    (identity.generated_values, identity.render) = (Some(serde_json::json!(made.generated)), made.context);
     apply_pins(&identity.pinned_annotations, &mut made.objects);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
@@ -116,14 +125,21 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     if let Some(adoption) = adoption {
         Box::pin(adoption.check(context, &plan)).await?;
     }
-    let resumes = is_stored && action == ReleaseAction::Install && !id.is_module();
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {
             cluster.missing(&context.instance.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
-    Ok(Planned { plan: Arc::new(plan), last: history.pop(), missing, notes: made.notes, identity, resumes })
+    Ok(Planned {
+        plan: Arc::new(plan),
+        last: history.pop(),
+        missing,
+        notes: made.notes,
+        identity,
+        next_renewal,
+        resumes,
+    })
 }
 
 /// Renders with the current values and makes the plan.
@@ -144,7 +160,7 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
             // What is in the cluster is the last release, not what was just rendered.
             health::watch(context, &last.digest, &last.objects);
         }
-        keep_patches(context, last).await;
+        keep_state(context, last, (unchanged || held).then_some(&planned.identity)).await;
     }
     let mut data = context.instance.data();
     if unchanged {
@@ -158,15 +174,21 @@ pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over:
         });
     }
     data.lasting = planned.last.as_ref().map(|last| lasting(last.inventory()));
+    data.next_renewal = planned.next_renewal.filter(|_| !held && !maintenance);
     data.planned = Some(Arc::new(planned));
     Ok(rendered)
 }
 
 /// Brings what the last release record says about the values up to date. Where nothing is applied there will be no newer
 /// record, and what hooks have set since would be lost with this process.
-async fn keep_patches(context: &Context, last: &mut Record) {
+async fn keep_state(context: &Context, last: &mut Record, identity: Option<&ReleaseIdentity>) {
     let patches = patches(context);
-    if let Err(error) = context.services.cluster.keep_patches(last, &patches, Timestamp::now()).await {
+    let (cluster, now) = (&context.services.cluster, Timestamp::now());
+    let result = match identity {
+        Some(identity) => cluster.update_release_state(last, identity, &patches, now).await,
+        None => cluster.keep_patches(last, &patches, now).await,
+    };
+    if let Err(error) = result {
         // It is tried again with the next rendering.
         let error = error.chain();
         tracing::warn!(application = %context.instance.id, error, "what hooks set is not written to the release record");
@@ -187,77 +209,6 @@ fn action(history: &[Record]) -> ReleaseAction {
         history::Action::Upgrade => ReleaseAction::Upgrade,
         history::Action::Rollback => ReleaseAction::Rollback,
     }
-}
-
-/// What templates made.
-#[derive(Default)]
-struct Made {
-    objects: Vec<release::Rendered>,
-    definitions: Vec<release::Rendered>,
-    notes: String,
-    /// What `lookup` lacked.
-    missing: Vec<MissingPermission>,
-}
-
-/// What templates see, and what they make of it.
-async fn rendered_objects(
-    context: &Arc<Context>,
-    package: &Arc<LoadedPackage>,
-    record: Option<&Record>,
-    action: ReleaseAction,
-    identity: &ReleaseIdentity,
-    seed: Seed,
-) -> Result<Made, Failure> {
-    if !package.package.has_chart {
-        return Ok(Made::default());
-    }
-    let (document, settings) = context.instance.documents();
-    let cluster = &context.services.cluster;
-    let versions = cluster.served_versions().await.map_err(cluster_failure)?;
-    let kube_version = cluster.version().await.map_err(cluster_failure)?;
-    let id = &context.instance.id;
-    let view = View {
-        registry: context.instance.bundles.registry(id.namespace()),
-        values: Value::clone(&document),
-        settings: Value::clone(&settings),
-        namespace: id.namespace().to_owned(),
-        name: id.name().to_owned(),
-        revision: record.map_or(1, |record| i64::from(record.revision) + 1),
-        is_install: action == ReleaseAction::Install && permissions::purpose(context) != Some(Purpose::SurveyUpgrade),
-        kube_version,
-        platform: context.services.platform.borrow().clone(),
-        api_versions: versions.into_iter().collect(),
-        now: context.instance.now(),
-        seed,
-        release_name: Some(identity.name.clone()),
-        certificate_keys: match identity.ecdsa_certificates {
-            true => template::CertificateKeys::Ecdsa,
-            false => template::CertificateKeys::Rsa,
-        },
-    };
-    let lookup = ClusterLookup::new(context, package.grant.clone(), RENDER_DEADLINE);
-    let package = Arc::clone(package);
-    let (rendered, missing) = tokio::task::spawn_blocking(move || {
-        (render_with_own_crds(&package.package, view, &lookup), lookup.into_missing())
-    })
-    .await
-    .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
-    // A template may have failed only because a denied `lookup` found nothing.
-    let rendered = rendered.or_else(|failure| permissions::require(context, &missing).and(Err(failure)))?;
-    for warning in &rendered.warnings {
-        context.notice(Notice::Progress { text: format!("templates: {warning}") });
-    }
-    let one = |manifest: template::Manifest| release::Rendered { object: manifest.object, source: manifest.source };
-    let mut objects: Vec<_> = rendered.manifests.into_iter().map(one).collect();
-    for warning in resources::overlay(&context.instance.data().resource_requests, &mut objects) {
-        tracing::warn!(application = %id, "{warning}");
-    }
-    Ok(Made {
-        objects,
-        definitions: rendered.crds.into_iter().map(one).collect(),
-        notes: rendered.notes.unwrap_or_default(),
-        missing,
-    })
 }
 
 /// Makes a plan, and asks the grant for all that it applies.
@@ -344,7 +295,7 @@ async fn apply_planned(
     };
     deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, token).await?;
     if planned.resumes
-        && let Err(error) = context.services.cluster.delete_suspended_identity(&context.instance.id).await
+        && let Err(error) = context.services.cluster.delete_suspended_release(&context.instance.id).await
     {
         // Release records take precedence over it, and it is garbage collected with the Application.
         tracing::warn!(application = %context.instance.id, error = error.chain(), "cannot delete the Secret of the suspension");
@@ -380,7 +331,7 @@ async fn roll_back_to(
         Err(_) => {
             let source = context.instance.bundles.fetch(&target.package.1).await?;
             let (compiled, _) = context.services.library.open(&context.services.sandbox, source).await?;
-            (context.instance.grant(&compiled.package), last.patches.clone())
+            (context.instance.grant(&compiled.package), Record::patches_of(history))
         }
     };
     let previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
@@ -428,6 +379,16 @@ async fn deploy(
     let rules = conflict::read(decisions.field_conflicts)?;
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
+    let redactor = &context.instance.redactor;
+    // A rollback applies objects and settings that this process has not rendered.
+    let mut identity = identity.cloned();
+    if let Some(identity) = &mut identity {
+        redactor.add_paths(&identity.secret_settings);
+        identity.secret_settings = redactor.paths();
+    }
+    let identity = identity.as_ref();
+    redactor.add_settings(revision.settings, None);
+    redactor.add_objects(plan.objects().map(|it| &it.object));
     let settings = context.instance.data().public_settings(revision.settings, identity);
     context.instance.data().lasting = None;
     let result =
@@ -522,7 +483,7 @@ fn lasting(inventory: Vec<InventoryItem>) -> Arc<[ObjectRef]> {
     inventory.into_iter().filter(|item| !item.transient).map(|item| item.target).collect()
 }
 
-/// How many objects of the release are not in the cluster.
+/// How many objects of the release are not in the cluster. A certificate that is due for renewal counts as one.
 pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
     let cluster = &context.services.cluster;
     let known = context.instance.data().lasting.clone();
@@ -534,7 +495,8 @@ pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
         }
     };
     let missing = cluster.missing(&context.instance.id, &targets).await.map_err(cluster_failure)?;
-    Ok(u32::try_from(missing.len()).unwrap_or(u32::MAX))
+    let is_due = context.instance.data().next_renewal.is_some_and(|due| due <= context.instance.now());
+    Ok(u32::try_from(missing.len() + usize::from(is_due)).unwrap_or(u32::MAX))
 }
 
 /// Deletes the objects of the release and waits until they are observed gone.
@@ -546,9 +508,7 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     let cluster = &context.services.cluster;
     let history = cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
     let Some(mut record) = history.last().cloned() else { return Ok(()) };
-    if let Some(identity) = Record::identity_of(&history).filter(|_| !context.instance.id.is_module()) {
-        cluster.save_suspended_identity(&context.instance.id, &identity).await.map_err(cluster_failure)?;
-    }
+    records::save_for_resume(context, &history).await?;
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
     health::stop(context);

@@ -42,7 +42,7 @@ pub(crate) struct View {
     pub(crate) api_versions: BTreeSet<String>,
     /// The moment that templates see.
     pub(crate) now: Time,
-    /// Seed of random functions: a second rendering does not differ from the first.
+    /// Seed of new random values.
     pub(crate) seed: Seed,
     /// The `.Release.Name` stored with the release. Default: the name that a new release of the package gets.
     pub(crate) release_name: Option<String>,
@@ -64,16 +64,22 @@ pub(super) fn render_with_own_crds(
     package: &Package,
     mut view: View,
     lookup: &dyn template::Lookup,
-) -> Result<template::Rendered, Failure> {
+    state: &template::ReleaseState,
+) -> Result<template::ReleaseRender, Failure> {
     if view.is_install
         && package.source.iter().any(|(path, _)| path.starts_with("crds/") || path.starts_with("charts/"))
     {
-        let mut options = template::Options::default();
-        options.skip_templates = true;
-        let crds = render_with(package, view.clone(), lookup, options)?.crds;
-        view.api_versions.extend(crds.iter().flat_map(|it| served_versions(&it.object)));
+        let (only_crds, _) = render_with(package, view.clone(), lookup, |input, options| {
+            options.skip_templates = true;
+            template::render_with(input, options)
+        })?;
+        view.api_versions.extend(only_crds.crds.iter().flat_map(|it| served_versions(&it.object)));
     }
-    render_package(package, view, lookup)
+    let (mut release, warning) =
+        render_with(package, view, lookup, |input, options| template::render_release(input, options, state))?;
+    release.rendered.warnings.extend(warning);
+    prune_crds(&mut release.rendered);
+    Ok(release)
 }
 
 /// `GROUP/VERSION` and `GROUP/VERSION/KIND` for each served version of a CRD.
@@ -87,21 +93,43 @@ fn served_versions(crd: &Value) -> impl Iterator<Item = String> {
     names.flatten()
 }
 
-/// Renders a package: pure apart from the deadline and what `lookup` reads.
+/// Renders a package without a cluster.
 pub(crate) fn render_package(
     package: &Package,
     view: View,
-    lookup: &dyn template::Lookup,
+    is_seed_secret: bool,
 ) -> Result<template::Rendered, Failure> {
-    render_with(package, view, lookup, template::Options::default())
+    let (mut rendered, warning) = render_with(package, view, &template::NoLookup, |input, options| {
+        render_offline(input, options, is_seed_secret)
+    })?;
+    rendered.warnings.extend(warning);
+    prune_crds(&mut rendered);
+    Ok(rendered)
 }
 
-fn render_with(
+/// Renders without a release, and warns about secrets that others can compute.
+pub(crate) fn render_offline(
+    input: &template::Input<'_>,
+    options: &template::Options,
+    is_seed_secret: bool,
+) -> Result<template::Rendered, template::Error> {
+    const WARNING: &str = "the output has predictable secrets: anyone who knows the namespace and the name can compute its \
+                           generated passwords and keys; use --random for output that you apply";
+    if is_seed_secret {
+        return template::render_with(input, options);
+    }
+    let (mut rendered, has_secrets) = template::render_detecting_secrets(input, options)?;
+    rendered.warnings.extend(has_secrets.then(|| WARNING.to_owned()));
+    Ok(rendered)
+}
+
+/// Builds the input of the templates for `render`. Returns its result and a warning about the input.
+fn render_with<T>(
     package: &Package,
     mut view: View,
     lookup: &dyn template::Lookup,
-    mut options: template::Options,
-) -> Result<template::Rendered, Failure> {
+    render: impl FnOnce(&template::Input<'_>, &mut template::Options) -> Result<T, template::Error>,
+) -> Result<(T, Option<String>), Failure> {
     let files = files_of(package, "");
     let manifest = &package.manifest;
     let examples = overrides::fill_examples(package, &view.platform, &mut view.values);
@@ -153,16 +181,14 @@ fn render_with(
     };
     input.skip_schema_validation = validate_without_hook_keys(package, &view.settings, &mut input)
         .map_err(|error| template_failure(package, &error))?;
+    let mut options = template::Options::default();
     options.certificate_keys = view.certificate_keys;
     // Releases with ECDSA certificates are those of version 0.1.0, which ignored `charts/` without a `Chart.yaml`. Subcharts
-    // would add objects to them and shift their generated passwords.
+    // would add objects to them.
     options.only_library_subcharts = view.certificate_keys == template::CertificateKeys::Ecdsa;
-    let mut rendered = template::render_with(&input, &options).map_err(|error| template_failure(package, &error))?;
-    if !examples.is_empty() {
-        rendered.warnings.push(format!("using x-examples for values that hooks would set: {}", examples.join(", ")));
-    }
-    prune_crds(&mut rendered);
-    Ok(rendered)
+    let rendered = render(&input, &mut options).map_err(|error| template_failure(package, &error))?;
+    let warning = || format!("using x-examples for values that hooks would set: {}", examples.join(", "));
+    Ok((rendered, (!examples.is_empty()).then(warning)))
 }
 
 /// Removes unknown fields from the CRDs that will be applied. The rendered text stays as written.

@@ -1,7 +1,6 @@
 //! The seed of random functions in templates.
 //!
-//! It is drawn once for each release and kept in its record, which is a Secret: whoever knew it could compute the passwords
-//! that templates make up.
+//! Each render of a release draws a new one. Whoever knew it could compute the values that this render generated.
 
 use std::fmt;
 

@@ -100,7 +100,7 @@ async fn a_disruptive_adoption_shows_the_difference_and_waits_for_consent() {
     let token = secret("token").set("/stringData", json!({"old": PASSWORD}));
     let world = helm_install(&[config_map("dropped"), token]).await;
     let web = deployment("r").set("/spec/template/spec/containers/0/image", json!("newer"));
-    let app = adopt(&world, bare(), &[web, login("{{ randAlpha 9 }}"), secret("token")]).await;
+    let app = adopt(&world, bare(), &[web, login("x{{ randAlpha 9 | sha1sum }}"), secret("token")]).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "AdoptionBlocked", "{failure:?}");
     for part in [
@@ -130,4 +130,14 @@ async fn an_immutable_field_blocks_the_adoption_and_deleting_the_application_lea
     assert_undisturbed(&app).await;
     app.delete().await;
     assert!(app.object("apps/v1", "Deployment", "r").await.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_helm_generated_is_kept() {
+    let mut objects = templates();
+    objects.retain(|it| it.0["kind"] != "Secret");
+    objects.push(login("{{ randAlpha 16 }}"));
+    let app = adopt(&helm_install(&[]).await, bare(), &objects).await;
+    app.ready().await;
+    assert_undisturbed(&app).await;
 }

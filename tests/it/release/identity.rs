@@ -19,7 +19,7 @@ fn named(lines: &str) -> PackageSource {
     PackageSource::new().with("package.yaml", &format!("{manifest}{lines}")).with("templates/a.yaml", template)
 }
 
-pub(super) async fn restart(app: Running) -> Running {
+pub(crate) async fn restart(app: Running) -> Running {
     app.handle.stop();
     app.world.quiet().await;
     app.world.begin(&app.id, &app.shelf, Grants::AsAsked)

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::{HookPhase, HookRun, Record, RecordedHook, manifest};
+use super::{HookPhase, HookRun, Record, RecordedHook, chart_files, manifest};
 use crate::limits::RECORD_UNPACKED_BYTES;
 use crate::request::{annotation, label, metadata};
 
@@ -31,7 +31,9 @@ pub(super) const OWNER_ANNOTATION: &str = "packages.deckhouse.io/release-owner";
 pub(super) const HEARTBEAT_ANNOTATION: &str = "packages.deckhouse.io/release-heartbeat";
 /// Key of what is ours in the JSON.
 const OURS: &str = "barbless";
-/// Key of what hooks set in the values.
+/// The chart file with what hooks set in the values.
+const PATCHES_FILE: &str = "barbless-hook-values.json";
+/// Where records of 0.1.0 have the same.
 const PATCHES: &str = "valuesOfHooks";
 const LOG_POLICY_ANNOTATION: &str = "helm.sh/hook-output-log-policy";
 
@@ -104,11 +106,9 @@ pub(super) fn update(document: &mut Map<String, Value>, record: &Record) {
         }
     }
     if let Some(ours) = document.get_mut(OURS).and_then(Value::as_object_mut) {
-        match serde_json::to_value(&record.patches) {
-            Ok(patches) if !record.patches.is_empty() => ours.insert(PATCHES.to_owned(), patches),
-            _ => ours.remove(PATCHES),
-        };
+        ours.remove(PATCHES);
     }
+    chart_files::write(document, PATCHES_FILE, (!record.patches.is_empty()).then(|| json!(record.patches)).as_ref());
     for RecordedHook { last_run, at, .. } in &record.hooks {
         let entry = document.get_mut("hooks").and_then(|hooks| hooks.get_mut(*at)).and_then(Value::as_object_mut);
         if let (Some(entry), Some(run)) = (entry, last_run) {
@@ -259,7 +259,11 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
         set_aside: some(release.text("/barbless/setAside")),
         seed: some(release.text("/barbless/seed")),
         // What cannot be read is worth no more than what is not there: hooks will set it again.
-        patches: document.get(OURS).and_then(|ours| Patches::deserialize(ours.get(PATCHES)?).ok()).unwrap_or_default(),
+        patches: document
+            .get(OURS)
+            .and_then(|ours| Patches::deserialize(ours.get(PATCHES)?).ok())
+            .or_else(|| chart_files::read(&document, PATCHES_FILE))
+            .unwrap_or_default(),
         rollback_of: release
             .number("/info/rollback_revision")
             .and_then(|it| u32::try_from(it).ok())

@@ -1,41 +1,64 @@
-//! Stores the [`ReleaseIdentity`].
+//! Stores the [`ReleaseIdentity`] in a record.
 //!
-//! In a record it is a file of the chart. Helm drops unknown keys from every record that it rewrites, but keeps the chart and
-//! copies it in a rollback. A suspended application has no records, so a Secret holds its identity until it resumes.
+//! It is a file of the chart. Helm drops unknown keys from every record that it rewrites, but keeps the chart and copies it in
+//! a rollback.
 
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use barbless_domain::release::{ReleaseIdentity, ReleaseObject, ReleaseStatus};
+use barbless_domain::values::Patches;
+use jiff::Timestamp;
+use serde_json::json;
 
-use super::{Record, store};
+use super::{Record, RecordError, chart_files, store};
 use crate::Cluster;
-use crate::application::reference;
-use crate::error::Error;
-use crate::request::{Target, label, metadata};
+use crate::limits::RECORD_BYTES;
+use crate::request::label;
 
 const FILE: &str = "barbless-release.json";
-
-fn encode(identity: &ReleaseIdentity) -> String {
-    STANDARD.encode(json!(identity).to_string())
-}
-
-fn decode(data: &Value) -> Option<ReleaseIdentity> {
-    serde_json::from_slice(&STANDARD.decode(data.as_str()?).ok()?).ok()
-}
+/// The revision for which the files were written. In a copy that `helm rollback` made, it is an older one.
+const ORIGIN_FILE: &str = "barbless-revision.json";
 
 impl Record {
     pub(super) fn set_identity(&mut self, identity: &ReleaseIdentity) {
-        if let Some(Value::Object(chart)) = self.document.get_mut("chart") {
-            chart.insert("files".to_owned(), json!([{"name": FILE, "data": encode(identity)}]));
-        }
+        chart_files::write(&mut self.document, FILE, Some(&json!(identity)));
+        chart_files::write(&mut self.document, ORIGIN_FILE, Some(&json!(self.revision)));
     }
 
-    fn identity(&self) -> Option<ReleaseIdentity> {
-        let files = self.document.get("chart")?["files"].as_array().filter(|_| !self.has_templates())?;
-        decode(&files.iter().find(|file| file["name"] == FILE)?["data"])
+    /// The identity as of this revision. The current one is [`Self::identity_of`] the history.
+    #[must_use]
+    pub fn identity(&self) -> Option<ReleaseIdentity> {
+        chart_files::read(&self.document, FILE).filter(|_| !self.has_templates())
+    }
+
+    /// The records that we wrote or Helm copied, with the most recent state first.
+    fn by_recency(history: &[Self]) -> impl Iterator<Item = &Self> {
+        let mut records: Vec<_> = history.iter().filter(|it| !it.has_templates()).collect();
+        records.sort_by_cached_key(|it| match it.written_by_helm {
+            true => chart_files::read(&it.document, ORIGIN_FILE),
+            false => Some(it.revision),
+        });
+        records.into_iter().rev()
+    }
+
+    /// The most recent values of hooks in a history.
+    #[must_use]
+    pub fn patches_of(history: &[Self]) -> Patches {
+        Self::by_recency(history).next().map(|record| record.patches.clone()).unwrap_or_default()
+    }
+
+    /// The objects and Helm hooks of the deployed revision, and those that only later attempts have.
+    #[must_use]
+    pub fn manifests_of(history: &[Self]) -> Vec<ReleaseObject> {
+        let (earlier, current) = history
+            .split_at(history.iter().rposition(|it| it.status == ReleaseStatus::Deployed).map_or(0, |at| at + 1));
+        let attempts = current.iter().rev().take_while(|it| it.status != ReleaseStatus::Superseded);
+        let all = earlier.last().into_iter().chain(attempts).flat_map(|record| {
+            let hooks = record.hooks.iter().map(|it| it.hook.clone());
+            let hooks = hooks.map(|it| ReleaseObject { target: it.target, object: it.object, source: it.source });
+            record.objects.iter().cloned().chain(hooks)
+        });
+        let mut seen = std::collections::BTreeSet::new();
+        all.filter(|it| seen.insert(it.target.clone())).collect()
     }
 
     /// Helm stores the templates of a chart; we never do.
@@ -65,9 +88,14 @@ impl Record {
     #[must_use]
     pub fn identity_of(history: &[Self]) -> Option<ReleaseIdentity> {
         let application = &history.last()?.application;
-        let stored = || history.iter().rev().find_map(Self::identity);
+        let stored = || Self::by_recency(history).find_map(Self::identity);
         let mut identity = match Self::awaiting_adoption(history) {
-            Some(helm) => ReleaseIdentity::adopted(application, &helm.settings),
+            Some(helm) => {
+                let mut adopted = ReleaseIdentity::adopted(application, &helm.settings);
+                let attempt = history.last().and_then(Self::identity);
+                adopted.generated_values = attempt.and_then(|it| it.generated_values);
+                adopted
+            }
             None => stored().unwrap_or_else(|| ReleaseIdentity::legacy(application)),
         };
         identity.seed = history.iter().rev().find_map(|it| it.seed.clone()).or(identity.seed);
@@ -75,62 +103,31 @@ impl Record {
     }
 }
 
-/// The name has the prefix of release records, which no package may write.
-fn suspended_ref(application: &ApplicationId) -> ObjectRef {
-    let name = format!("sh.helm.release.v1.{}.suspended", application.name());
-    ObjectRef { name, ..store::secret_ref(application, 0) }
-}
-
 impl Cluster {
-    /// Saves the identity of a release that is about to be uninstalled, unless its Application is being deleted. The Secret
-    /// is garbage collected with the Application.
+    /// Updates the identity and the values of hooks in a record that nobody works on, if they differ and fit.
     ///
     /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn save_suspended_identity(
+    /// See [`RecordError`].
+    pub async fn update_release_state(
         &self,
-        application: &ApplicationId,
+        record: &mut Record,
         identity: &ReleaseIdentity,
-    ) -> Result<(), Error> {
-        let owner = self.get(&reference(application)).await?;
-        let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
-        let target = suspended_ref(application);
-        let owner = json!({
-            "apiVersion": owner["apiVersion"], "kind": owner["kind"],
-            "name": application.name(), "uid": metadata(&owner, "uid"),
-        });
-        let secret = json!({
-            "apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": target.name, "namespace": target.namespace, "ownerReferences": [owner]},
-            "data": {FILE: encode(identity)},
-        });
-        let resource = self.resolve(&target.gvk).await?;
-        self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
-        Ok(())
-    }
-
-    /// The identity saved when this Application, not an earlier one of the same name, was suspended.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer, or the Secret is damaged.
-    pub async fn suspended_identity(&self, application: &ApplicationId) -> Result<Option<ReleaseIdentity>, Error> {
-        let target = suspended_ref(application);
-        let Some(secret) = self.get(&target).await? else { return Ok(None) };
-        let owner = self.get(&reference(application)).await?;
-        if owner.is_none_or(|owner| owner["metadata"]["uid"] != secret["metadata"]["ownerReferences"][0]["uid"]) {
-            return Ok(None);
+        patches: &Patches,
+        now: Timestamp,
+    ) -> Result<(), RecordError> {
+        if record.identity().as_ref() == Some(identity) && !record.written_by_helm {
+            return self.keep_patches(record, patches, now).await;
         }
-        decode(&secret["data"][FILE]).map(Some).ok_or_else(|| Error::Malformed {
-            object: target.to_string(),
-            why: format!("{FILE} cannot be read; restore the Secret, or delete it to install a new release"),
-        })
-    }
-
-    /// Deletes the saved identity, once a release record has it again.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn delete_suspended_identity(&self, application: &ApplicationId) -> Result<(), Error> {
-        self.delete_secret(&suspended_ref(application)).await
+        let mut updated = Record { patches: patches.clone(), ..record.clone() };
+        updated.set_identity(identity);
+        if updated == *record || record.is_rendered_by_helm() || record.owner.is_some() {
+            return Ok(());
+        }
+        let bytes = updated.fitting()?.len();
+        if bytes > RECORD_BYTES {
+            return Err(RecordError::TooLarge { bytes, largest: record.largest() });
+        }
+        *record = updated;
+        self.store(record, store::Hold::Keep, now).await
     }
 }

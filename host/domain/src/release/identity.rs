@@ -1,14 +1,16 @@
-//! What is fixed when a release is installed or adopted, and carried into every later revision.
+//! What each revision of a release passes on to the next.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::adoption::PinnedAnnotation;
+use super::rendering::RenderContext;
 use crate::identity::ApplicationId;
 
-/// The inputs of rendering that never change during the life of a release.
+/// The inputs of rendering that come from the release itself.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -18,7 +20,7 @@ pub struct ReleaseIdentity {
     /// Whether `genCA` and its relatives generate ECDSA keys instead of RSA keys.
     #[serde(default)]
     pub ecdsa_certificates: bool,
-    /// Seed of the random template functions, in hexadecimal.
+    /// Seed of the random stream of a release that 0.1.0 installed, in hexadecimal.
     #[serde(default)]
     pub seed: Option<String>,
     /// The user-supplied values of the adopted Helm release.
@@ -27,13 +29,35 @@ pub struct ReleaseIdentity {
     /// Pod template annotations that keep the value Helm gave them.
     #[serde(default)]
     pub pinned_annotations: Vec<PinnedAnnotation>,
+    /// The generated values, in the format of the template engine. Absent until they are imported from the manifests.
+    #[serde(default)]
+    pub generated_values: Option<Value>,
+    /// The items of [`ROTATE_SECRETS`](crate::request::ROTATE_SECRETS) that were carried out.
+    #[serde(default)]
+    pub rotations: BTreeSet<String>,
+    /// JSON pointers of the settings that came from Secrets, or were marked as sensitive, in this or an earlier revision.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub secret_settings: BTreeSet<String>,
+    /// How the manifests were rendered.
+    #[serde(default)]
+    pub render: Option<RenderContext>,
 }
 
 impl ReleaseIdentity {
     /// The identity of a new release.
     #[must_use]
     pub fn new(name: String) -> Self {
-        Self { name, ecdsa_certificates: false, seed: None, helm_values: Map::new(), pinned_annotations: Vec::new() }
+        Self {
+            name,
+            ecdsa_certificates: false,
+            seed: None,
+            helm_values: Map::new(),
+            pinned_annotations: Vec::new(),
+            generated_values: None,
+            rotations: BTreeSet::new(),
+            secret_settings: BTreeSet::new(),
+            render: None,
+        }
     }
 
     /// The identity of a release whose records were written before identities were stored.

@@ -1,0 +1,101 @@
+//! A suspended application or disabled module has no release records. One Secret holds what it needs to resume.
+
+use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::values::Patches;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Record, chart_files, store};
+use crate::Cluster;
+use crate::application::reference;
+use crate::error::Error;
+use crate::request::{Target, metadata};
+
+const KEY: &str = "barbless-release.json";
+
+/// What outlives the records of a suspended release.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct SuspendedRelease {
+    /// Its identity.
+    #[serde(flatten)]
+    pub identity: ReleaseIdentity,
+    /// What its hooks set in the values.
+    #[serde(default)]
+    pub hook_values: Patches,
+    /// Its manifests, for templates that keep a value with `lookup`.
+    #[serde(default)]
+    pub manifests: Vec<Value>,
+}
+
+impl SuspendedRelease {
+    /// The state of the release with this history; nothing if it is empty.
+    #[must_use]
+    pub fn of(history: &[Record]) -> Option<Self> {
+        let manifests = Record::manifests_of(history).into_iter().map(|it| it.object).collect();
+        Some(Self { identity: Record::identity_of(history)?, hook_values: Record::patches_of(history), manifests })
+    }
+}
+
+/// The name has the prefix of release records, which no package may write.
+fn secret_ref(application: &ApplicationId) -> ObjectRef {
+    let name = format!("sh.helm.release.v1.{}.suspended", application.name());
+    ObjectRef { name, ..store::secret_ref(application, 0) }
+}
+
+impl Cluster {
+    /// Saves the state of a release that is about to be uninstalled, unless its Application or Module is being deleted. The
+    /// Secret is garbage collected with that object.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn save_suspended_release(
+        &self,
+        application: &ApplicationId,
+        release: &SuspendedRelease,
+    ) -> Result<(), Error> {
+        let owner = self.get(&reference(application)).await?;
+        let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
+        let target = secret_ref(application);
+        let owner = json!({
+            "apiVersion": owner["apiVersion"], "kind": owner["kind"],
+            "name": application.name(), "uid": metadata(&owner, "uid"),
+        });
+        let secret = json!({
+            "apiVersion": "v1", "kind": "Secret",
+            "metadata": {"name": target.name, "namespace": target.namespace, "ownerReferences": [owner]},
+            "data": {KEY: chart_files::encode(&json!(release))},
+        });
+        let resource = self.resolve(&target.gvk).await?;
+        self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
+        Ok(())
+    }
+
+    /// The saved state, unless it belongs to an earlier object of the same name. A restored Secret has no owner.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer, or the Secret is damaged.
+    pub async fn suspended_release(&self, application: &ApplicationId) -> Result<Option<SuspendedRelease>, Error> {
+        let target = secret_ref(application);
+        let Some(secret) = self.get(&target).await? else { return Ok(None) };
+        if let Some(uid) = secret.pointer("/metadata/ownerReferences/0/uid")
+            && self.get(&reference(application)).await?.is_none_or(|owner| owner["metadata"]["uid"] != *uid)
+        {
+            return Ok(None);
+        }
+        chart_files::decode(&secret["data"][KEY]).map(Some).ok_or_else(|| Error::Malformed {
+            object: target.to_string(),
+            why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
+        })
+    }
+
+    /// Deletes the saved state, once a release record has it again.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn delete_suspended_release(&self, application: &ApplicationId) -> Result<(), Error> {
+        self.delete_secret(&secret_ref(application)).await
+    }
+}

@@ -1,0 +1,90 @@
+//! Decides whether a render repeats the deployed revision, and whether it may replace the data of a Secret.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::event::Failure;
+use crate::request::{KEEP_SECRETS, ROTATE_SECRETS};
+
+/// Reason code: the generated values of a release are missing.
+pub const VALUES_LOST: &str = "GeneratedValuesLost";
+
+/// What the templates saw of the release. With the same context and the same inputs they give the same manifests.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RenderContext {
+    /// `.Release.Revision`.
+    pub revision: u32,
+    /// `.Release.IsInstall`.
+    pub is_install: bool,
+    /// `now`, in milliseconds since 1970.
+    pub now_unix_ms: u64,
+    /// What `lookup` did not find yet, in the format of the template engine; null for nothing.
+    pub lookup_mask: Value,
+    /// Digest of the package version and the effective settings.
+    pub inputs: String,
+    /// Digest of the rendered objects, if known.
+    pub output: Option<String>,
+}
+
+impl RenderContext {
+    /// The context of a render that has no output yet.
+    #[must_use]
+    pub fn new(revision: u32, is_install: bool, now_unix_ms: u64, version: &str, settings: &Value) -> Self {
+        let inputs = super::digest([&version.into(), settings]);
+        Self { revision, is_install, now_unix_ms, lookup_mask: Value::Null, inputs, output: None }
+    }
+}
+
+/// The items of [`ROTATE_SECRETS`].
+#[must_use]
+pub fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<String> {
+    let items = annotations.get(ROTATE_SECRETS).into_iter().flat_map(|list| list.split(','));
+    items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+/// The Secret and the key of `NAME[/KEY][@TAG]`.
+#[must_use]
+pub fn rotation_target(item: &str) -> (&str, Option<&str>) {
+    let target = item.split_once('@').map_or(item, |(target, _)| target);
+    target.split_once('/').map_or((target, None), |(name, key)| (name, Some(key)))
+}
+
+/// The decoded entries of a Secret or of its manifest.
+#[must_use]
+pub fn secret_data(secret: &Value) -> BTreeMap<&str, Vec<u8>> {
+    let entries = |field: &str| {
+        secret[field].as_object().into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
+    };
+    let data = entries("data").map(|(key, text)| (key, STANDARD.decode(text.replace('\n', "")).unwrap_or_default()));
+    data.chain(entries("stringData").map(|(key, text)| (key, text.into()))).collect()
+}
+
+/// The keys whose live values applying the manifest would replace.
+#[must_use]
+pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a str> {
+    let live = secret_data(live);
+    let differs = |key: &str, wanted: &Vec<u8>| live.get(key).is_some_and(|found| !found.is_empty() && found != wanted);
+    secret_data(manifest).into_iter().filter(|(key, wanted)| differs(key, wanted)).map(|(key, _)| key).collect()
+}
+
+/// The failure of a render that would overwrite these `SECRET/KEY` entries although no record has their values.
+#[must_use]
+pub fn values_lost(entries: &[String], import_was_tried: bool) -> Failure {
+    let message = format!(
+        "the release records do not have the generated values of these existing Secret keys, which would be overwritten: {}",
+        entries.join(", ")
+    );
+    let keep = match import_was_tried {
+        true => "they cannot be read back from the Secrets, so pass them in the settings".to_owned(),
+        false => format!("keep the existing values with the annotation {KEEP_SECRETS}: \"true\""),
+    };
+    Failure::new(VALUES_LOST, message).hint(format!(
+        "{keep}; or restore the Secrets sh.helm.release.v1.*; or delete the listed Secrets to get new values"
+    ))
+}
