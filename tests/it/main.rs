@@ -9,6 +9,7 @@ mod charts;
 mod cli;
 mod compat;
 mod deckhouse;
+mod deletions;
 mod fixtures;
 mod health;
 mod hooks;

@@ -81,7 +81,10 @@ impl Target {
     /// The API as a tower service.
     pub(crate) fn router(&self) -> axum::Router {
         match &self.front {
-            Front::Dev(devcluster) => devcluster.router(),
+            Front::Dev(devcluster) => {
+                let log = std::env::var_os(crate::deletions::LOG).map(Into::into);
+                crate::deletions::record(devcluster.router(), self.scenario.name.clone(), log)
+            }
             Front::Real(relay) => relay.router(),
         }
     }

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
 
+use crate::deletions;
 use crate::target::{FAULTS, SECOND_PASS, TARGET, envtest, made_twice, scenarios, seed};
 
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
@@ -142,7 +143,12 @@ fn on_a_real_control_plane(tests: &[&String]) -> Came {
 }
 
 fn under_faults(tests: &[&String], seed: u64) -> Came {
-    let variables = [(TARGET, "devcluster".to_owned()), (FAULTS, seed.to_string())];
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let variables = [
+        (TARGET, "devcluster".to_owned()),
+        (FAULTS, seed.to_string()),
+        (deletions::LOG, log.path().display().to_string()),
+    ];
     let all = tests.iter().map(|name| name.as_str()).chain([MADE_ONCE]);
     // Most of the time is waiting.
     let (output, well) = pass(all, &["--test-threads=8"], &variables);
@@ -153,7 +159,11 @@ fn under_faults(tests: &[&String], seed: u64) -> Came {
     let mut passed = passed.saturating_sub(usize::from(output.contains(&format!("test {MADE_ONCE} ... ok"))));
     // Which request a fault hits depends on what runs beside, and some tests count milliseconds.
     let second_try = again(&output, &variables, &mut passed, &mut failed);
-    let is_bad = failed > 0 || passed < tests.len();
+    let deleted = deletions::unexpected(log.path());
+    for line in &deleted {
+        say(&format!("deleted only under faults: {line}\n"));
+    }
+    let is_bad = failed > 0 || passed < tests.len() || !deleted.is_empty();
     Came { words: format!("{passed} passed{second_try}, {failed} failed"), is_bad }
 }
 
