@@ -33,6 +33,7 @@ tests:
       - {series: 'barbless_application_info{application="a.updating",state="Updating"}', values: 1x70}
       - {series: 'barbless_application_info{application="a.deleting",state="Deleting"}', values: 1x70}
       - {series: 'barbless_application_condition{application="a.frozen",type="Frozen",status="True"}', values: 1x70}
+      - {series: 'barbless_application_info{application="db",state="Disabling"}', values: 1x70}
       - {series: 'deckhouse_application_maintenance{application="a.b"}', values: 1x70}
       - {series: 'barbless_queue_failures{application="a.b",queue="a.b"}', values: 0+1x70}
       - {series: 'barbless_queue_failures{queue="main"}', values: 0+1x70}
@@ -51,6 +52,7 @@ tests:
           - {labels: '{alertname="ApplicationDeletionStuck",application="a.deleting"}', value: 1}
           - {labels: '{alertname="ApplicationIsInMaintenanceMode",application="a.b"}', value: 1}
           - {labels: '{alertname="ApplicationQueueStuck",application="a.b"}', value: 1}
+          - {labels: '{alertname="ModuleRemovalStuck",application="db"}', value: 1}
           - {labels: '{alertname="ModuleQueueStuck"}', value: 1}
           - {labels: '{alertname="ApplicationHookFailing",application="a.b"}', value: 1}
           - {labels: '{alertname="ApplicationHookDenied",application="a.b"}', value: 1}

@@ -44,7 +44,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.application }} is not reconciled because a requirement is unknown.'
+          summary: '{{ $labels.application }} is not reconciled because a requirement is unknown or a settings source is unusable.'
           description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationRolloutStuck
         expr: max by (application) (barbless_application_info{state=~"Pending|Updating"})
@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: 'A task of the queue {{ $labels.queue }} keeps failing.'
           description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
+      - alert: ModuleRemovalStuck
+        expr: max by (application) (barbless_application_info{state="Disabling"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The removal of the module {{ $labels.application }} waits for approval or does not finish.'
+          description: 'Run: barbless why module/{{ $labels.application }}'
       - alert: ModuleQueueStuck
         expr: max by (queue) (barbless_queue_failures{application=""}) > 0
         for: 10m
