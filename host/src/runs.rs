@@ -11,6 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
+use barbless_domain::error::is_out_of_space;
 use barbless_domain::limits::{RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::package::Package;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
@@ -297,11 +298,22 @@ impl RunLog {
     }
 
     /// Rings that outlive the process, in `runs.redb` of this folder. Records that this version cannot read are
-    /// dropped; a file that is damaged is renamed to `runs.redb.damaged`, and a new one takes its place.
+    /// dropped; a file that is damaged is renamed to `runs.redb.damaged`, and a new one takes its place. If the folder is
+    /// full, the rings are in memory only.
     ///
     /// # Errors
     /// If the file cannot be opened for another reason: another process has it, or this one may not.
     pub fn open(folder: &Path) -> Result<Self, RunsError> {
+        match Self::open_file(folder) {
+            Err(RunsError::Open { path, source }) if matches!(&*source, redb::Error::Io(it) if is_out_of_space(it)) => {
+                tracing::warn!(path, error = %source, "the data folder is full; run history is kept in memory only");
+                Ok(Self::in_memory())
+            }
+            opened => opened,
+        }
+    }
+
+    fn open_file(folder: &Path) -> Result<Self, RunsError> {
         let path = folder.join(disk::FILE);
         std::fs::create_dir_all(folder).map_err(|error| failed(&folder.display().to_string(), error.into()))?;
         match Self::read(&path, RECORD_DOCUMENTS_BYTES) {
@@ -474,11 +486,17 @@ fn owner_only(path: &Path) -> std::io::Result<()> {
 
 /// Writes what comes, several at a time, until nobody can send any more.
 fn write_all(disk: &mut Disk, inbox: &Receiver<Job>, inputs_waiting: &AtomicUsize) {
+    let mut failing = false;
     while let Ok(first) = inbox.recv() {
         let mut jobs = vec![first];
         jobs.extend(inbox.try_iter().take(BATCH - 1));
-        if let Err(error) = guarded(disk::FILE, || disk.write(&jobs)) {
-            tracing::warn!(records = jobs.len(), error = crate::report::chain(&error), "run records are lost");
+        let written = guarded(disk::FILE, || disk.write(&jobs));
+        if let (false, Err(error)) = (std::mem::replace(&mut failing, written.is_err()), written) {
+            tracing::warn!(
+                records = jobs.len(),
+                error = crate::report::chain(&error),
+                "cannot write run records; new ones are kept in memory only"
+            );
         }
         let inputs = jobs.iter().filter_map(|job| job.record.as_ref()?.inputs.as_ref()).count();
         inputs_waiting.fetch_sub(inputs, Ordering::Relaxed);

@@ -23,6 +23,13 @@ pub fn chain(error: &dyn Error) -> String {
     text
 }
 
+/// Whether a write failed because of a full disk, a quota or a file size limit.
+#[must_use]
+pub fn is_out_of_space(error: &std::io::Error) -> bool {
+    use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

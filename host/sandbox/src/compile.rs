@@ -79,7 +79,13 @@ impl Workshop {
         compiler: Compiler,
         cache: Option<PathBuf>,
     ) -> Result<Self, SandboxError> {
-        let cache = cache.map(|path| Cache::open(path, &engine)).transpose()?;
+        let cache = match cache.map(|path| Cache::open(path, &engine)).transpose() {
+            Err(SandboxError::Cache { path, source, .. }) if barbless_domain::error::is_out_of_space(&source) => {
+                tracing::warn!(path, error = %source, "the cache folder is full; compiled components are not cached");
+                None
+            }
+            opened => opened?,
+        };
         let tools = Arc::new(Tools { engine, limits, cache });
         Ok(Self { tools, compiler, benches: tokio::sync::Semaphore::new(COMPILERS_MAX) })
     }
