@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use barbless_devcluster::DevCluster;
 use barbless_domain::package::document::Document;
 use barbless_sandbox::{Compiler, Config, Sandbox};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
 
 use crate::bundle::platform;
@@ -124,7 +124,13 @@ pub(crate) async fn connect(path: Option<&Path>, context: Option<&str>) -> Resul
     Ok((kube::Client::try_from(config).map_err(|error| bad_kubeconfig(&error))?, words))
 }
 
-fn bad_kubeconfig(error: &dyn std::error::Error) -> Report {
+fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {
+    // The parser's message quotes the surrounding lines, and so the credentials.
+    if let Some(KubeconfigError::Parse(error)) = error.downcast_ref() {
+        let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
+        return Report::new("BadKubeconfig", format!("the kubeconfig is malformed{}", place.unwrap_or_default()))
+            .hint("correct it, or give another one with --kubeconfig");
+    }
     Report::of("BadKubeconfig", error).hint("give a kubeconfig with --kubeconfig")
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod chart;
 pub(crate) mod chart_files;
 mod checkout;
+pub(crate) mod credentials;
 pub mod platform;
 
 use std::fs;

@@ -24,7 +24,7 @@ use crate::{app, build, bundle};
 pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
     let done = match command {
         Command::Build(args) => {
-            let bundle = built(&args.package).await?;
+            let bundle = built(&args.package, args.include_sensitive_files).await?;
             // The next build would pack this one.
             let absolute = |path: &Path| std::path::absolute(path).unwrap_or_default();
             if let Ok(inner) = absolute(&args.output).strip_prefix(absolute(&args.package))
@@ -55,7 +55,9 @@ async fn publish(args: &Push) -> Result<(), Report> {
         push::push(&registry, &bundle, &args.channel, args.force).await?;
         tell(&format!("{}/", registry.access.address()), &bundle)
     };
-    let Some(layout) = Layout::at(&args.source) else { return send(built(&args.source).await?).await };
+    let Some(layout) = Layout::at(&args.source) else {
+        return send(built(&args.source, args.include_sensitive_files).await?).await;
+    };
     let mut bundles = layout.bundles()?;
     if bundles.is_empty() {
         return Err(Report::new(NOT_FOUND, "the layout has no entry named PACKAGE:vVERSION")
@@ -102,7 +104,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
 }
 
 /// The bundle of a folder, with hooks that are up to date.
-async fn built(folder: &Path) -> Result<Bundle, Report> {
+async fn built(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
     if build::has_sources(folder) {
         build::build_package(folder, &build::Options::default()).map_err(|error| crate::dev::build_report(&error))?;
     }
@@ -111,6 +113,9 @@ async fn built(folder: &Path) -> Result<Bundle, Report> {
         false => bundle::without_ignored(&bundle::read(folder)?)?,
     };
     if source.is_chart() {
+        if !include_sensitive_files {
+            bundle::credentials::check(&source).map_err(|report| report.at(folder.display().to_string()))?;
+        }
         warn_if_unusable(&source);
     }
     let bundle = checked(Image::of(&source)?, None).await;

@@ -23,6 +23,9 @@ pub struct Build {
     /// Folder of the layout; it is created if there is none.
     #[arg(short, long, value_name = "DIR")]
     pub output: PathBuf,
+    /// Include the files of a chart that usually hold credentials, such as .env.
+    #[arg(long)]
+    pub include_sensitive_files: bool,
 }
 
 /// `barbless package push`
@@ -38,6 +41,9 @@ pub struct Push {
     /// Replace a version that the registry has with other content.
     #[arg(long)]
     pub force: bool,
+    /// Include the files of a chart that usually hold credentials, such as .env.
+    #[arg(long)]
+    pub include_sensitive_files: bool,
     /// How the registry is reached.
     #[command(flatten)]
     pub login: Login,
