@@ -27,6 +27,7 @@ mod nodes;
 pub mod notice;
 mod permissions;
 pub mod plan;
+mod redaction;
 mod render;
 mod replay;
 pub mod report;

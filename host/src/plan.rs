@@ -15,6 +15,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
 use barbless_domain::request::FIELD_CONFLICTS;
+use barbless_domain::settings_from::SettingsSource;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 use tokio::sync::{broadcast, watch};
@@ -152,7 +153,8 @@ async fn made(args: &Args) -> Result<Document, Report> {
         cluster: ground.words.clone(),
     };
     let auto_grant = dev::auto_grant(&args.package, &wish.grants).filter(|_| ground.is_temporary());
-    let document = foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, Some(args)).await;
+    let document =
+        foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, Some(args), &ground.said.settings_from).await;
     ground.close().await;
     document
 }
@@ -163,7 +165,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// If the package or its settings are bad, or the API server does not answer. What goes wrong once hooks have run is a
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &Wish) -> Result<Document, Report> {
-    foresee_with(client, sandbox, wish, None, None).await
+    foresee_with(client, sandbox, wish, None, None, &[]).await
 }
 
 async fn foresee_with(
@@ -172,6 +174,7 @@ async fn foresee_with(
     wish: &Wish,
     auto_grant: Option<AutoGrant>,
     args: Option<&Args>,
+    sources: &[SettingsSource],
 ) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
     let kube_version = cluster.version().await?;
@@ -182,17 +185,20 @@ async fn foresee_with(
     let (_platform, facts) = watch::channel(local.platform);
     let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
     let mut told = services.notices.subscribe();
+    let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
+    let redactor = Arc::clone(&instance.redactor);
+    let settings = Box::pin(driver::settings_from::resolve(&cluster, &instance, sources, &wish.settings)).await?;
     let desired = Desired {
         generation: 1,
         version: wish.version.clone(),
-        settings: wish.settings.clone(),
+        settings,
         maintenance: wish.maintenance,
         take_over: wish.take_over,
         resource_requests: wish.resource_requests.clone(),
         ..Desired::default()
     };
-    let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
     instance.auto_grant = auto_grant;
+    instance.approval.policy = crate::driver::approval::Policy::Warn;
     instance.skip_helm_hooks = wish.skip_helm_hooks;
     // The same plan for the same input; the release itself will have a seed that nobody knows.
     instance.known_seed = Some(Seed::of(&instance.id));
@@ -200,11 +206,15 @@ async fn foresee_with(
     let mut rehearsal = Box::pin(rehearse(services, instance, desired)).await;
     // Without a run there is nothing to show but the failure.
     if rehearsal.planned.is_none() && rehearsal.runs.is_empty() {
-        let failure = rehearsal.failure.take();
+        let mut failure = rehearsal.failure.take();
+        failure.iter_mut().filter(|_| !wish.show_secrets).for_each(|failure| redactor.redact_failure(failure));
         return Err(failure.unwrap_or_else(|| Failure::new("InternalError", "the plan came to nothing")).into());
     }
     let foreseen = match &rehearsal.planned {
-        Some(planned) => cluster.foresee_release(&planned.plan, &wish.rules, wish.take_over).await?,
+        Some(planned) => {
+            let rules = [wish.rules.as_slice(), &planned.restoring_rules].concat();
+            cluster.foresee_release(&planned.plan, &rules, wish.take_over).await?
+        }
         None => Vec::new(),
     };
     let mut warnings = local.notes;
@@ -215,7 +225,7 @@ async fn foresee_with(
             Err(_) => break,
         }
     }
-    Ok(Writer::new(wish, &rehearsal, &foreseen).document(wish, &rehearsal, &foreseen, &warnings))
+    Ok(Writer::new(wish, &rehearsal, &foreseen, &redactor.secrets()).document(wish, &rehearsal, &foreseen, &warnings))
 }
 
 /// Writes the document: everything goes through the masks first.
@@ -225,7 +235,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn new(wish: &Wish, rehearsal: &Rehearsal, foreseen: &[Foreseen]) -> Self {
+    fn new(wish: &Wish, rehearsal: &Rehearsal, foreseen: &[Foreseen], known: &Secrets) -> Self {
         if wish.show_secrets {
             return Self { secrets: Secrets::shown(), budget: Budget::default() };
         }
@@ -249,7 +259,7 @@ impl Writer {
         }
         documents.extend(rehearsal.planned.iter().filter_map(|it| it.last.as_ref()).map(|last| &last.settings));
         let told = rehearsal.runs.iter().flat_map(|run| &run.told);
-        Self { secrets: Secrets::of(objects, documents).with(told), budget: Budget::default() }
+        Self { secrets: Secrets::of(objects, documents).with(told).union(known), budget: Budget::default() }
     }
 
     fn document(mut self, wish: &Wish, rehearsal: &Rehearsal, foreseen: &[Foreseen], warnings: &[String]) -> Document {
@@ -312,7 +322,7 @@ impl Writer {
     }
 
     fn documents(&mut self, before: Option<&Value>, after: Option<&Value>) -> Difference {
-        let (before, after) = self.secrets.mask_documents(before, after);
+        let (before, after) = self.secrets.mask_settings(before, after);
         difference::of(before.as_ref(), after.as_ref(), &mut self.budget)
     }
 

@@ -9,6 +9,7 @@ use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, fmt};
 
 use crate::cli::{Cli, Command};
+use crate::redaction::logs::Redacted;
 use crate::report::{Exit, Report};
 
 mod json;
@@ -63,7 +64,10 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     })?;
     let lines = fmt::layer().with_writer(std::io::stderr);
     let lines = match format {
-        LogFormat::Text => lines.with_ansi(is_terminal).with_target(false).boxed(),
+        LogFormat::Text => {
+            let format = fmt::format().with_ansi(is_terminal).with_target(false);
+            lines.with_ansi(is_terminal).event_format(Redacted(format)).boxed()
+        }
         LogFormat::Json => lines.event_format(json::Json).boxed(),
     };
     let provider = if traces { otlp::provider() } else { Ok(None) };

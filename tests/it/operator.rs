@@ -3,15 +3,15 @@
 //! A [`Stage`] is a cluster, a folder of packages and a configuration. Operators run on it in this process or as programs;
 //! they have the namespace of the test for their Lease and their Applications.
 
-mod admission;
+pub(crate) mod admission;
 mod api;
 pub(crate) mod chart;
-mod debug;
+pub(crate) mod debug;
 mod election;
 mod isolation;
 mod killed;
 mod life;
-mod observability;
+pub(crate) mod observability;
 mod packages;
 
 use std::path::PathBuf;

@@ -135,6 +135,49 @@ spec:
                 description: Settings of the package.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              settingsFrom:
+                description: >-
+                  Secrets and ConfigMaps of the namespace that hold settings. They are merged in
+                  order, beneath `settings`.
+                items:
+                  description: A key of a Secret or ConfigMap that holds settings.
+                  properties:
+                    kind:
+                      description: Kind of the object.
+                      enum:
+                      - Secret
+                      - ConfigMap
+                      type: string
+                    name:
+                      description: Name of the object.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                    optional:
+                      description: Skip the entry if the object does not exist.
+                      nullable: true
+                      type: boolean
+                    targetPath:
+                      description: >-
+                        The setting, such as `auth.password`, that gets the value as a string. It
+                        overrides `settings`.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    valuesKey:
+                      description: Key in its data. Defaults to `values.yaml`.
+                      maxLength: 253
+                      minLength: 1
+                      nullable: true
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
               settingsVersion:
                 description: Accepted for compatibility with Deckhouse. Has no effect.
                 type: number

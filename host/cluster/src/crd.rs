@@ -13,8 +13,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 mod module;
+mod settings_from;
 
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
+pub use settings_from::{SettingsReference, SettingsReferenceKind};
 
 /// Group of the custom resources.
 pub const GROUP: &str = "deckhouse.io";
@@ -112,6 +114,10 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub settings: Option<Value>,
+    /// Secrets and ConfigMaps of the namespace that hold settings. They are merged in order, beneath `settings`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = barbless_domain::settings_from::SOURCES_MAX))]
+    pub settings_from: Vec<SettingsReference>,
     /// Leave resources alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,

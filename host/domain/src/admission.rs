@@ -12,7 +12,7 @@ use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
-use crate::values::{SETTINGS, effective_settings};
+use crate::values::{SETTINGS, effective_settings, merge};
 
 #[cfg(test)]
 mod tests;
@@ -99,7 +99,8 @@ impl Review {
             let warnings = (new["spec"] != old["spec"]).then(|| warning.to_owned()).into_iter().collect();
             return Some(Decision { warnings, ..Decision::default() });
         }
-        (VersionId::of(new) == VersionId::of(old) && settings_of(new) == settings_of(old)).then(Decision::default)
+        let same_settings = settings_of(new) == settings_of(old) && sources_of(new) == sources_of(old);
+        (VersionId::of(new) == VersionId::of(old) && same_settings).then(Decision::default)
     }
 
     /// Checks everything that can be checked.
@@ -140,6 +141,9 @@ impl Review {
     }
 
     fn check_settings(&self, package: &Package, decision: &mut Decision) {
+        if !sources_of(&self.new).is_empty() {
+            return self.check_partial_settings(package, decision);
+        }
         let mut settings = settings_of(&self.new);
         let previous = self.previous(package);
         // Rules with `oldSelf` are of one schema; frozen fields stay frozen across versions.
@@ -153,11 +157,31 @@ impl Review {
         }
     }
 
+    /// Reports only what no source in `spec.settingsFrom` could correct.
+    fn check_partial_settings(&self, package: &Package, decision: &mut Decision) {
+        let inline = settings_of(&self.new);
+        let mut problems = effective_settings(package, &inline, None).err().unwrap_or_default();
+        problems.retain(|it| matches!(it.reason.as_str(), "UnknownKey" | "SettingsWithoutSchema"));
+        if let (Some(schema), Some((previous, _))) = (&package.settings_schema, self.previous(package)) {
+            let mut settings = previous.clone();
+            merge(&mut settings, &inline);
+            problems.extend(schema.check_immutable(SETTINGS, &previous, &settings).err().unwrap_or_default());
+        }
+        decision.refuse_settings(problems);
+    }
+
     /// The settings that were applied last, or else those of the old spec; and whether they are of the same version.
     fn previous(&self, package: &Package) -> Option<(Value, bool)> {
         let (old, wanted) = (self.old.as_ref()?, VersionId::of(&self.new).ok());
         if let Some(applied) = old.pointer("/status/lastAppliedConfiguration") {
-            return Some((applied.clone(), VersionId::installed(old) == wanted));
+            // The status hides sensitive values. The old spec has them, unless they came from a Secret; those count as unchanged.
+            let mut known = settings_of(if sources_of(old).is_empty() { old } else { &self.new });
+            merge(&mut known, &settings_of(old));
+            if let Some(schema) = &package.settings_schema {
+                // Without its default a hidden value is only left out of the comparison.
+                let _ = schema.fill_defaults(SETTINGS, &mut known);
+            }
+            return Some((crate::sensitive::restore(applied, &known)?, VersionId::installed(old) == wanted));
         }
         let (mut settings, same_version) = (settings_of(old), VersionId::of(old).ok() == wanted);
         if let Some(schema) = package.settings_schema.as_ref().filter(|_| same_version) {
@@ -166,6 +190,10 @@ impl Review {
         }
         Some((settings, same_version))
     }
+}
+
+fn sources_of(application: &Value) -> &[Value] {
+    application["spec"]["settingsFrom"].as_array().map_or(&[], Vec::as_slice)
 }
 
 fn settings_of(application: &Value) -> Value {

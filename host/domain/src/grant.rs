@@ -40,7 +40,7 @@ mod webhook;
 
 pub(crate) use kinds::{is_host_kind, is_host_plural};
 pub use object::{allows_object, check_result, other_owner};
-pub(crate) use object::{has_host_label, passes_for_record};
+pub(crate) use object::{has_host_label, is_record, passes_for_record};
 pub use patch::check_patch;
 pub use reach::sees;
 use reach::{Place, Wanted};

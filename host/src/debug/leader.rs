@@ -102,7 +102,7 @@ async fn items_of(
             vec![item]
         }
         (View::Render, Some(it)) => it.manifests(&secrets),
-        (View::Dump, Some(it)) => vec![it.dump()],
+        (View::Dump, Some(it)) => vec![it.dump(&secrets)],
         _ if scope.name().is_some() => {
             return Err(Report { message: "the operator does not run it".to_owned(), ..not_found(scope) });
         }

@@ -1,17 +1,27 @@
 //! What `Application`s say: to the loop, if it is the one that `dev` looks after, and to the users of the others.
 
 use barbless_cluster::{ApplicationEvent, Cluster, MalformedApplication, SeenApplication};
-use barbless_domain::event::{Event, Failure};
+use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use futures::StreamExt as _;
 
 use crate::driver::Handle;
+use crate::driver::settings_from::SpecObserver;
 
 /// Tells the loop what the `Application` says, and the users of others that nobody looks after them.
 pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String, handle: Handle) {
     let events = cluster.watch_applications(None);
     let mut events = std::pin::pin!(events);
-    while let Some(event) = events.next().await {
+    let mut observer = SpecObserver::new(handle);
+    loop {
+        let event = tokio::select! {
+            event = events.next() => event,
+            () = observer.changed() => {
+                observer.refresh().await;
+                continue;
+            }
+        };
+        let Some(event) = event else { return };
         for Unserved { namespace, name, generation, why } in unserved(&event, &id, &package) {
             let status = barbless_domain::status::refused(generation, &why);
             match cluster.write_refusal((&namespace, &name), &status, jiff::Timestamp::now()).await {
@@ -42,7 +52,7 @@ pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String
             {
                 tracing::warn!(application = %id, error = error.chain(), "the finalizer is not there yet");
             }
-            handle.send(Event::Observed(seen.desired)).await;
+            observer.observe(&seen).await;
         }
     }
 }

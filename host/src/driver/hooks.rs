@@ -71,6 +71,7 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
     };
     let record = record(context, kept, &input, outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
+    context.instance.redactor.add_found(&secrets);
     context.notice(Notice::Ran(record));
     match verdict {
         Ok(values_changed) => Answer::HookRan { values_changed },
@@ -190,7 +191,7 @@ async fn settle(
                 };
                 // A run that failed already keeps its own error; the refusal is in the log.
                 if let Some(failed) = failed {
-                    tracing::warn!(application = %context.instance.id, hook, reason = failure.reason, failure.message, "an operation of a failed run is refused");
+                    tracing::warn!(application = %context.instance.id, hook, reason = failure.reason, operation = index + 1, "an operation of a failed run is refused");
                     return (skipped(&wanted), Err(Refusal::Run(failed)));
                 }
                 return (skipped(&wanted), Err(Refusal::Denied(failure)));
@@ -490,7 +491,10 @@ pub(super) fn record(
             said.add(message);
         }
     }
-    let told = told(input, package.declaration(&input.hook), &said);
+    let mut told = told(input, package.declaration(&input.hook), &said);
+    told.extend(said.matches(&context.instance.redactor.secrets()));
+    told.sort_unstable();
+    told.dedup();
     let record = RunRecord {
         id: 0,
         application: context.instance.id.to_string(),

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
+use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
@@ -91,7 +91,9 @@ impl Inspection {
             }
         }
         let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.desired().map(|it| &it.settings));
-        Secrets::of(objects.into_iter().chain(&filtered), documents).with(runs.iter().flat_map(|run| &run.told))
+        Secrets::of(objects.into_iter().chain(&filtered), documents)
+            .with(runs.iter().flat_map(|run| &run.told))
+            .union(&self.context.instance.redactor.secrets())
     }
 
     /// The rendered objects.
@@ -174,7 +176,9 @@ impl Inspection {
     }
 
     /// Everything but snapshots, manifests and runs.
-    pub(crate) fn dump(&self) -> Value {
+    pub(crate) fn dump(&self, secrets: &Secrets) -> Value {
+        let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
+        let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
         let package = self.package.as_ref().map(|loaded| {
             let hooks = loaded.hooks.iter().map(|hook| {
                 let mut document = json!(hook.declaration);
@@ -189,9 +193,9 @@ impl Inspection {
         });
         json!({
             "namespace": self.namespace(), "name": self.app.id().name(),
-            "desired": self.app.desired(), "status": self.app.status(),
+            "desired": desired, "status": self.app.status(),
             "internalConditions": self.app.internal_conditions(), "package": package,
-            "settings": self.settings, "values": self.values, "queues": self.queues(),
+            "settings": masked(&self.settings), "values": masked(&self.values), "queues": self.queues(),
         })
     }
 }

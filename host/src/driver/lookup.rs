@@ -2,11 +2,12 @@
 //!
 //! Rendering is no `async` work: it runs on a thread of its own, on which a question to the API server may block.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use barbless_cluster::Cluster;
+use barbless_cluster::{Capabilities, Cluster};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -15,27 +16,34 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::Context;
+use crate::redaction::Redactor;
 
 /// The cluster as templates of one application see it.
 pub(crate) struct ClusterLookup {
     cluster: Cluster,
+    capabilities: Arc<Capabilities>,
     application: ApplicationId,
     grant: Grant,
     grants_on_demand: bool,
     missing: RefCell<Vec<MissingPermission>>,
+    has_failed: Cell<bool>,
+    redactor: Arc<Redactor>,
     runtime: Handle,
     until: Instant,
 }
 
 impl ClusterLookup {
     /// For one rendering, which must end in time; to be made where a runtime is.
-    pub(super) fn new(context: &Context, grant: Grant, time: Duration) -> Self {
+    pub(super) fn new(context: &Context, grant: Grant, time: Duration, capabilities: Arc<Capabilities>) -> Self {
         Self {
+            capabilities,
             cluster: context.services.cluster.clone(),
             application: context.instance.id.clone(),
             grant,
             grants_on_demand: context.instance.auto_grant.is_some(),
             missing: RefCell::default(),
+            has_failed: Cell::default(),
+            redactor: Arc::clone(&context.instance.redactor),
             runtime: Handle::current(),
             until: Instant::now() + time,
         }
@@ -45,6 +53,11 @@ impl ClusterLookup {
     /// them all. The render must not be used unless [`super::permissions::require`] accepts these.
     pub(super) fn into_missing(self) -> Vec<MissingPermission> {
         self.missing.into_inner()
+    }
+
+    /// Whether a question to the cluster had no answer.
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed.get()
     }
 
     async fn read(&self, gvk: &Gvk, namespace: &str, name: &str) -> Result<Value, String> {
@@ -85,23 +98,31 @@ impl ClusterLookup {
             let space = (!namespace.is_empty()).then_some(namespace);
             let mut items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;
             items.retain(sees);
+            self.redactor.add_objects(&items);
             return Ok(json!({"apiVersion": gvk.api_version(), "kind": format!("{}List", gvk.kind), "items": items}));
         };
         let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name: name.to_owned() };
         let found = self.cluster.get(&target).await.map_err(|error| error.chain())?;
-        Ok(found.filter(sees).unwrap_or_else(|| json!(BTreeMap::<String, Value>::new())))
+        let found = found.filter(sees);
+        self.redactor.add_objects(&found);
+        Ok(found.unwrap_or_else(|| json!(BTreeMap::<String, Value>::new())))
     }
 }
 
 impl Lookup for ClusterLookup {
+    fn check_api_version(&self, name: &str) -> Result<(), String> {
+        super::capabilities::check(&self.capabilities, name).inspect_err(|_| self.has_failed.set(true))
+    }
+
     fn lookup(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Result<Value, String> {
         let gvk = Gvk::parse(api_version, kind).map_err(|error| error.to_string())?;
         let left = self.until.saturating_duration_since(Instant::now());
-        self.runtime.block_on(async {
+        let answer = self.runtime.block_on(async {
             match tokio::time::timeout(left, self.read(&gvk, namespace, name)).await {
                 Ok(answer) => answer,
                 Err(_) => Err("the API server did not answer while rendering".to_owned()),
             }
-        })
+        });
+        answer.inspect_err(|_| self.has_failed.set(true))
     }
 }

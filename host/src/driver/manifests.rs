@@ -194,8 +194,7 @@ impl ReleaseRenderer<'_> {
                 false => template::CertificateKeys::Rsa,
             },
         };
-        let credentials = view.registry.iter().flat_map(|registry| ["dockercfg", "password"].map(|key| &registry[key]));
-        credentials.for_each(|value| context.instance.redactor.add_value(value));
+        context.instance.redactor.add_texts(view.registry.iter().filter_map(|it| it["dockercfg"].as_str()));
         let lookup = ClusterLookup::new(context, package.grant.clone(), RENDER_DEADLINE, capabilities);
         let (package, state) = (Arc::clone(package), state.clone());
         let (result, lookup_failed, missing) = tokio::task::spawn_blocking(move || {
@@ -212,6 +211,7 @@ impl ReleaseRenderer<'_> {
                 return if is_transient { Err(failure) } else { Ok(Err(failure)) };
             }
         };
+        context.instance.redactor.add_texts(output.values.secrets());
         let rendered = output.rendered;
         let [mut objects, definitions] = [rendered.manifests, rendered.crds].map(|all| {
             Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::extract::{DefaultBodyLimit, RawQuery, State};
 use axum::{Json, Router};
+use barbless_cluster::User;
 use barbless_domain::admission::{self, Decision, Facts};
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
@@ -27,9 +28,11 @@ use super::Shared;
 use crate::catalogue::{api_failure, blocking};
 use crate::driver::library::{Compiled, Loan};
 use crate::driver::package::failure_of;
+use crate::redaction::Redactor;
 use crate::report::{chain, printable};
 
 mod request;
+mod sources;
 
 /// Where the API server calls.
 pub const PATH: &str = "/validate/v1alpha1/applications";
@@ -79,11 +82,11 @@ async fn answer(
     RawQuery(query): RawQuery,
     Json(review): Json<AdmissionReview>,
 ) -> Json<Value> {
-    let Request { uid, operation, object, old_object } = review.request;
+    let Request { uid, operation, user_info, object, old_object } = review.request;
     let patience = patience(query.as_deref().unwrap_or_default());
     let decided = match (operation.as_str(), object, old_object) {
         ("CREATE", Some(new), old @ None) | ("UPDATE", Some(new), old @ Some(_)) => {
-            webhook.review(RawReview { new, old }, patience).boxed().await
+            webhook.review(RawReview { new, old }, &user_info, patience).boxed().await
         }
         ("DELETE" | "CONNECT", ..) => Ok(Decision::default()),
         _ => Err(Failure::new("BadReview", "the objects of the request do not fit its operation")),
@@ -137,7 +140,7 @@ fn is_small(source: &PackageSource) -> bool {
 }
 
 impl Webhook {
-    async fn review(self: &Arc<Self>, raw: RawReview, patience: Duration) -> Result<Decision, Failure> {
+    async fn review(self: &Arc<Self>, raw: RawReview, user: &User, patience: Duration) -> Result<Decision, Failure> {
         let Shared { config, cluster, fleet, .. } = &*self.shared;
         let Metadata { namespace, name, .. } = &raw.new.metadata;
         let is_foreign = config.watch_namespace.as_ref().is_some_and(|ours| ours != namespace);
@@ -161,6 +164,7 @@ impl Webhook {
         }
         let version = VersionId::of(&review.new);
         let gather = async {
+            let access = sources::authorize(cluster, user, id.namespace(), &review.new).boxed().await?;
             fleet.synced().await;
             // Not from the watch: it may still have one that has just gone.
             let removing = review.old.is_none()
@@ -172,10 +176,18 @@ impl Webhook {
             };
             let package = found.clone().map(|(package, _)| package);
             let facts = Facts { package, platform: fleet.platform_for(&id), neighbours, removing };
-            let (decision, held) = bounded(&self.threads, move || Ok((review.decide(&facts), held))).await?;
-            Ok((Decision { warnings, ..decision }, found, held))
+            let decide = move || {
+                let redactor = Redactor::default();
+                for object in review.old.iter().chain([&review.new]) {
+                    redactor.add_settings(&object["spec"]["settings"], facts.package.as_ref().ok());
+                }
+                Ok((review.decide(&facts), redactor, held))
+            };
+            let (mut decision, redactor, held) = bounded(&self.threads, decide).await?;
+            decision.violations.extend(access.violations);
+            Ok((Decision { warnings, ..decision }, found, redactor, held))
         };
-        let (mut decision, found, _held) = by(deadline, "checking the Application", gather.boxed()).await?;
+        let (mut decision, found, redactor, _held) = by(deadline, "checking the Application", gather.boxed()).await?;
         if let (Some(settings), Ok(version), Ok((package, no_bundle))) = (decision.settings.take(), version, found) {
             let check = self.check_settings(&id, &version, package, &settings, &mut decision).boxed();
             // Safe to skip: the same check runs before anything is applied.
@@ -185,6 +197,8 @@ impl Webhook {
                     .push(format!("check-settings of the package is left to the installation: {}", why.message));
             }
         }
+        decision.violations.iter_mut().for_each(|it| redactor.redact_failure(&mut it.failure));
+        decision.warnings.iter_mut().for_each(|text| redactor.redact(text));
         Ok(decision)
     }
 

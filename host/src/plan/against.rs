@@ -9,6 +9,7 @@ use barbless_domain::event::Desired;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::resources::ResourceRequest;
+use barbless_domain::settings_from::SettingsSource;
 use serde_json::Value;
 
 use crate::app;
@@ -84,6 +85,7 @@ async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground,
 #[derive(Default)]
 pub(super) struct Said {
     pub(super) settings: Value,
+    pub(super) settings_from: Vec<SettingsSource>,
     pub(super) maintenance: bool,
     /// What Helm installed is taken over.
     pub(super) take_over: bool,
@@ -102,7 +104,8 @@ async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<Said, Report> {
     let Desired { settings, maintenance, take_over, resource_requests, field_conflicts, .. } = application.desired;
     let rules = barbless_domain::release::conflict::read(&field_conflicts)
         .map_err(|failure| Report::from(failure).at(format!("Application {id}")))?;
-    Ok(Said { settings, maintenance, take_over, resource_requests, rules })
+    let settings_from = application.application.spec.settings_sources();
+    Ok(Said { settings, settings_from, maintenance, take_over, resource_requests, rules })
 }
 
 /// A development cluster for this plan alone, with what `barbless dev` would put into it.

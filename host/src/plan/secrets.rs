@@ -13,10 +13,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
+use crate::redaction::{REDACTED, patterns};
+
 pub(crate) mod told;
 
-/// In place of a secret.
-const REDACTED: &str = "(redacted)";
 /// In place of a secret that changes.
 const BEFORE: &str = "(redacted: before)";
 /// In place of what it changes to.
@@ -47,13 +47,42 @@ pub(crate) struct Secrets {
     shown: bool,
     /// Longest first, so that a secret inside of another does not leave its rest behind.
     learnt: Vec<String>,
+    /// JSON pointers of settings that are secret whatever their value.
+    paths: Vec<String>,
 }
 
 impl Secrets {
     /// Masks nothing: somebody asked for it by name.
     #[must_use]
     pub(crate) fn shown() -> Self {
-        Self { shown: true, learnt: Vec::new() }
+        Self { shown: true, ..Self::default() }
+    }
+
+    /// What a [`Redactor`](crate::redaction::Redactor) has collected.
+    pub(crate) fn registered(mut learnt: Vec<String>, paths: Vec<String>) -> Self {
+        learnt.sort_unstable_by(|a, b| (b.len(), a).cmp(&(a.len(), b)));
+        learnt.dedup();
+        Self { shown: false, learnt, paths }
+    }
+
+    /// Masks what either of them masks.
+    #[must_use]
+    pub(crate) fn union(&self, other: &Self) -> Self {
+        Self::registered([self.texts(), other.texts()].concat(), [&self.paths[..], &other.paths].concat())
+    }
+
+    pub(crate) fn texts(&self) -> &[String] {
+        &self.learnt
+    }
+
+    /// Like [`Self::mask_documents`], for documents that have the settings at their root.
+    pub(crate) fn mask_settings(
+        &self,
+        before: Option<&Value>,
+        after: Option<&Value>,
+    ) -> (Option<Value>, Option<Value>) {
+        let places: Vec<_> = self.paths.iter().cloned().map(Place::Pointer).chain([Place::SecretNames]).collect();
+        self.mask(before, after, &places)
     }
 
     /// Learns the secret texts of objects, and of settings and values.
@@ -77,7 +106,7 @@ impl Secrets {
         documents.into_iter().for_each(|document| Place::SecretNames.read(document, &mut learn));
         // A user or a database is often called as the application is: masked, no name would be left in the plan.
         texts.retain(|text| !names.iter().any(|name| name.contains(text.as_str())));
-        Self { shown: false, learnt: longest_first(texts) }
+        Self { learnt: longest_first(texts), ..Self::default() }
     }
 
     /// Learns further texts, see [`told`].
@@ -120,12 +149,19 @@ impl Secrets {
         if self.shown {
             return text.to_owned();
         }
-        let mut text = text.to_owned();
+        let mut text = patterns::mask_private_keys(text);
         for secret in &self.learnt {
             if text.contains(secret.as_str()) {
-                text = text.replace(secret.as_str(), REDACTED);
+                text = match secret.len() {
+                    ..LEARNT_BYTES_MIN => patterns::mask_word(&text, secret),
+                    _ => text.replace(secret.as_str(), REDACTED),
+                };
             }
         }
+        let text = patterns::mask_base64(&text, |decoded| {
+            patterns::find_private_key(decoded).is_some()
+                || self.learnt.iter().any(|secret| decoded.contains(secret.as_str()))
+        });
         if text.contains(CUT) { self.mask_beginnings(&text) } else { text }
     }
 
@@ -167,7 +203,9 @@ impl Secrets {
     fn mask_elsewhere(&self, value: &mut Value) {
         match value {
             Value::Object(map) => {
-                let named = map.keys().any(|key| self.learnt.iter().any(|secret| key.contains(secret.as_str())));
+                // A short password may equal the name of a field.
+                let long = || self.learnt.iter().take_while(|secret| secret.len() >= LEARNT_BYTES_MIN);
+                let named = map.keys().any(|key| long().any(|secret| key.contains(secret.as_str())));
                 if named {
                     let entries = std::mem::take(map);
                     map.extend(entries.into_iter().map(|(key, value)| (self.mask_text(&key), value)));
@@ -217,7 +255,7 @@ fn longest_first(texts: BTreeSet<String>) -> Vec<String> {
 
 /// The forms in which a secret turns up elsewhere: as it stands, line by line, inside of a JSON text, and all of this
 /// for what it is the base64 of.
-fn forms(text: &str, act: &mut dyn FnMut(&str)) {
+pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
     let mut plain = |text: &str| {
         // Text of many lines is shown line by line in other documents.
         for part in text.lines().map(str::trim).chain([text]) {
@@ -244,6 +282,8 @@ enum Place {
     Contents,
     /// At the end of a path.
     Path(Vec<Segment>),
+    /// At a JSON pointer.
+    Pointer(String),
     /// In fields whose names say so.
     SecretNames,
 }
@@ -322,6 +362,7 @@ impl Place {
                 contents.filter(|(key, _)| !is_identity(key)).for_each(|(_, value)| texts(value, act));
             }
             Self::Path(segments) => texts_along(document, segments, act),
+            Self::Pointer(pointer) => document.pointer(pointer).into_iter().for_each(|value| texts(value, act)),
             Self::SecretNames => named_texts(document, act),
         }
     }
@@ -334,6 +375,7 @@ impl Place {
                 contents.for_each(|(_, value)| leaves(value, act));
             }
             Self::Path(segments) => along(document, segments, act),
+            Self::Pointer(pointer) => document.pointer_mut(pointer).into_iter().for_each(|value| leaves(value, act)),
             Self::SecretNames => named(document, act),
         }
     }
@@ -344,11 +386,19 @@ fn is_identity(key: &str) -> bool {
     matches!(key, "apiVersion" | "kind" | "metadata")
 }
 
-fn texts(value: &Value, act: &mut dyn FnMut(&str)) {
+pub(crate) fn texts(value: &Value, act: &mut dyn FnMut(&str)) {
     match value {
         Value::Object(map) => map.values().for_each(|value| texts(value, act)),
         Value::Array(items) => items.iter().for_each(|value| texts(value, act)),
         Value::String(text) => act(text),
+        Value::Number(number) => {
+            act(&number.to_string());
+            // Go prints large numbers from values as `1.234567e+06`.
+            let scientific = number.as_f64().filter(|it| *it >= 1e6).map(|it| format!("{it:e}"));
+            if let Some((digits, exponent)) = scientific.as_ref().and_then(|it| it.split_once('e')) {
+                act(&format!("{digits}e+{exponent:0>2}"));
+            }
+        }
         _ => {}
     }
 }
@@ -368,13 +418,14 @@ fn texts_along(value: &Value, path: &[Segment], act: &mut dyn FnMut(&str)) {
     }
 }
 
-fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
+pub(crate) fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
     match value {
         Value::Object(map) => map.iter().for_each(|(key, value)| match value {
-            Value::String(text) if is_secret_name(key) => act(text),
+            Value::String(_) | Value::Number(_) if is_secret_name(key) => texts(value, act),
             value => named_texts(value, act),
         }),
         Value::Array(items) => items.iter().for_each(|item| named_texts(item, act)),
+        Value::String(text) if patterns::find_private_key(text).is_some() => act(text),
         _ => {}
     }
 }
@@ -427,7 +478,8 @@ fn named_in(map: &mut Map<String, Value>, act: &mut dyn FnMut(&mut Value)) {
 /// Whether the name of a field says that it is secret.
 fn is_secret_name(key: &str) -> bool {
     let plain: String = key.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
-    SECRET_NAMES.iter().any(|name| plain.ends_with(name))
+    let names_a_secret = plain.starts_with("existing") && plain.ends_with("secret");
+    !names_a_secret && SECRET_NAMES.iter().any(|name| plain.ends_with(name))
 }
 
 #[cfg(test)]

@@ -21,6 +21,10 @@ where
     fn format_event(&self, _: &FmtContext<'_, S, N>, mut writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
         let mut line = Line::default();
         event.record(&mut line);
+        let application = line.0.get("application").and_then(Value::as_str).map(str::to_owned);
+        let texts =
+            line.0.values_mut().filter_map(|value| if let Value::String(text) = value { Some(text) } else { None });
+        crate::redaction::logs::redact(application.as_deref(), texts);
         line.set("ts", format!("{:.3}", jiff::Timestamp::now()));
         line.set("level", event.metadata().level().as_str().to_ascii_lowercase());
         line.set("target", event.metadata().target());

@@ -44,7 +44,7 @@ fn spec(package: &str, settings: &Value) -> Value {
 }
 
 /// An operator that the API server asks about the namespace of the test.
-async fn guard(stage: &Stage) -> Operating {
+pub(crate) async fn guard(stage: &Stage) -> Operating {
     let name = format!("admission-{}", stage.api.namespace());
     let flags = ["--identity=guard", "--secure-listen=127.0.0.1:0", &format!("--webhook-configuration={name}")];
     let operator = stage.operator(&flags).await;
@@ -62,7 +62,7 @@ async fn guard(stage: &Stage) -> Operating {
     operator
 }
 
-async fn unguard(stage: &Stage) {
+pub(crate) async fn unguard(stage: &Stage) {
     send(stage, "DELETE", &format!("{WEBHOOKS}/admission-{}", stage.api.namespace()), &json!({})).await.unwrap();
 }
 

@@ -12,13 +12,13 @@ const SECURE: &str = "--secure-listen=127.0.0.1:0";
 const RBAC: &str = "apis/rbac.authorization.k8s.io/v1";
 
 /// A stage with a kubeconfig. For the operator the user is a ServiceAccount that may inspect the namespace.
-struct Desk {
-    stage: Stage,
+pub(crate) struct Desk {
+    pub(crate) stage: Stage,
     _api: AbortOnDropHandle<()>,
 }
 
 impl Desk {
-    async fn new() -> Self {
+    pub(crate) async fn new() -> Self {
         let stage = Stage::new().await;
         let metadata = json!({"name": "user"});
         stage.send("POST", "api/v1", "serviceaccounts", &json!({"metadata": metadata})).await.unwrap();
@@ -40,7 +40,7 @@ impl Desk {
         self.stage.operator_on(self.stage.api.router(), &[SECURE]).await
     }
 
-    async fn run(&self, line: &str) -> (i32, String) {
+    pub(crate) async fn run(&self, line: &str) -> (i32, String) {
         let mut program = self.stage.program();
         program.env("BARBLESS_OPERATOR_NAMESPACE", self.stage.api.namespace());
         // A development cluster needs no credentials.
@@ -51,7 +51,7 @@ impl Desk {
     }
 
     /// Waits until a command succeeds and prints all of this.
-    async fn shows(&self, line: &str, parts: &[&str]) -> String {
+    pub(crate) async fn shows(&self, line: &str, parts: &[&str]) -> String {
         eventually(&format!("`{line}` to show {parts:?}"), async || match self.run(line).await {
             (0, text) if parts.iter().all(|part| text.contains(part)) => Ok(text),
             (_, text) => Err(text),

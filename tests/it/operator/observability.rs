@@ -98,7 +98,7 @@ fn talkative() -> PackageSource {
 }
 
 /// A collector of OTLP/HTTP: its URL, and what it has received.
-async fn collector() -> (String, Arc<Mutex<Vec<ResourceSpans>>>) {
+pub(crate) async fn collector() -> (String, Arc<Mutex<Vec<ResourceSpans>>>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (url, received) = (format!("http://{}", listener.local_addr().unwrap()), Arc::new(Mutex::new(Vec::new())));
     let kept = Arc::clone(&received);

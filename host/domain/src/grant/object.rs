@@ -101,7 +101,7 @@ fn can_hold_record(gvk: &Gvk) -> bool {
 }
 
 /// Whether an object of this kind and name is a release record.
-pub(super) fn is_record(gvk: &Gvk, name: &str, object: &Value) -> bool {
+pub(crate) fn is_record(gvk: &Gvk, name: &str, object: &Value) -> bool {
     can_hold_record(gvk) && (name.starts_with(RECORD_PREFIX) || object["type"] == "helm.sh/release.v1")
 }
 

@@ -7,7 +7,16 @@ impl App {
     /// Why it is frozen. A deletion, and a suspension that has begun, go on regardless.
     #[must_use]
     pub fn frozen(&self) -> Option<&Failure> {
-        self.facts.frozen.as_ref().filter(|_| !self.removing && (self.suspension.is_none() || self.id.is_module()))
+        self.facts
+            .frozen
+            .as_ref()
+            .or_else(|| self.missing_settings())
+            .filter(|_| !self.removing && (self.suspension.is_none() || self.id.is_module()))
+    }
+
+    /// Why the sources of an application's settings cannot be used. This freezes it too.
+    pub(crate) fn missing_settings(&self) -> Option<&Failure> {
+        self.desired()?.without_settings().filter(|_| !self.id.is_module())
     }
 
     /// Freezes or unfreezes an application, and returns the unmet requirements to act on. Without a release there is nothing

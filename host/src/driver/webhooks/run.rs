@@ -56,7 +56,7 @@ impl Call<'_> {
         let mut outcome = component.prepared.with_limits(&limits).run(&input).await;
 
         let (end, logged) = (outcome.end.clone(), !outcome.log.is_empty());
-        let reply = outcome.reply.take().filter(|_| end.is_ok());
+        let mut reply = outcome.reply.take().filter(|_| end.is_ok());
         let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
@@ -65,8 +65,14 @@ impl Call<'_> {
             context.notice(Notice::Ran(Arc::clone(&record)));
         }
         // Whoever made the request reads this.
+        let texts = match &mut reply {
+            Some(Reply::Deny(reason)) => std::slice::from_mut(reason),
+            Some(Reply::Allow { warnings, .. }) => warnings.as_mut_slice(),
+            _ => &mut [],
+        };
+        let secrets = shown::secrets_of(&record, false);
+        texts.iter_mut().for_each(|text| *text = secrets.mask_text(text));
         reply.ok_or_else(|| {
-            let secrets = shown::secrets_of(&record, false);
             let message = secrets.mask_text(&format!("hook '{hook}', run {}: {}", record.id, record.end));
             Failure {
                 hint: hooks::hint_of(&record.end).map(|it| secrets.mask_text(&it)),

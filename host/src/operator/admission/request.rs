@@ -26,6 +26,8 @@ pub(super) struct AdmissionReview {
 pub(super) struct Request {
     pub(super) uid: String,
     pub(super) operation: String,
+    #[serde(default)]
+    pub(super) user_info: barbless_cluster::User,
     pub(super) object: Option<Object>,
     pub(super) old_object: Option<Object>,
 }
@@ -63,6 +65,7 @@ struct Spec {
     package_name: Option<String>,
     package_version: Option<String>,
     settings: Raw,
+    settings_from: Raw,
 }
 
 impl Object {
@@ -71,6 +74,7 @@ impl Object {
         Ok(json!({"metadata": self.metadata, "spec": {
             "packageRepositoryName": spec.package_repository_name, "packageName": spec.package_name,
             "packageVersion": spec.package_version, "settings": text(&spec.settings), "text": text(&self.spec),
+            "settingsFrom": [text(&spec.settings_from)],
         }}))
     }
 }

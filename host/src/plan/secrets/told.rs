@@ -13,7 +13,7 @@ use barbless_domain::operation::Action;
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use serde_json::Value;
 
-use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, forms, places};
+use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, places};
 
 /// Texts that are searched for in one run. A hook that wants to hide a secret from us can, in any number of ways; what
 /// it may not do is make the host search for ever.
@@ -61,7 +61,17 @@ impl Said {
         if !text.is_empty() {
             self.0.push_str(text);
             self.0.push('\0');
+            for decoded in patterns::decoded_texts(text) {
+                self.0.extend([decoded.as_str(), "\0"]);
+            }
         }
+    }
+
+    /// Those of the secrets that occur in it.
+    pub(crate) fn matches(&self, secrets: &Secrets) -> Vec<String> {
+        let heads = std::cell::LazyCell::new(|| Heads::of(&self.0));
+        let candidates = secrets.texts().iter().filter(|text| text.len() < LEARNT_BYTES_MIN || heads.may_have(text));
+        candidates.filter(|text| occurs(&self.0, text)).cloned().collect()
     }
 
     /// How it ended.

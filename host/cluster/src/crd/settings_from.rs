@@ -1,0 +1,56 @@
+//! The schema of `spec.settingsFrom`.
+
+use barbless_domain::settings_from::SettingsSource;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::ApplicationSpec;
+
+/// A key of a Secret or ConfigMap that holds settings.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SettingsReference {
+    /// Kind of the object.
+    pub kind: SettingsReferenceKind,
+    /// Name of the object.
+    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Key in its data. Defaults to `values.yaml`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub values_key: Option<String>,
+    /// The setting, such as `auth.password`, that gets the value as a string. It overrides `settings`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 250))]
+    pub target_path: Option<String>,
+    /// Skip the entry if the object does not exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub optional: Option<bool>,
+}
+
+/// A kind that can hold settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum SettingsReferenceKind {
+    /// Its values are redacted.
+    Secret,
+    /// Its values appear in the status.
+    ConfigMap,
+}
+
+impl ApplicationSpec {
+    /// The entries of `settingsFrom`.
+    #[must_use]
+    pub fn settings_sources(&self) -> Vec<SettingsSource> {
+        let sources = self.settings_from.iter().cloned().map(|reference| {
+            let mut source = SettingsSource::default();
+            source.kind = format!("{:?}", reference.kind);
+            source.name = reference.name;
+            source.values_key = reference.values_key;
+            source.target_path = reference.target_path;
+            source.optional = reference.optional.unwrap_or_default();
+            source
+        });
+        sources.collect()
+    }
+}

@@ -1,0 +1,59 @@
+//! Settings that a schema marks as sensitive, and their placeholder in a status.
+
+use serde_json::Value;
+
+use crate::package::Package;
+use crate::package::document::join;
+
+/// Shown in place of a secret.
+pub const REDACTED: &str = "(redacted)";
+
+/// JSON pointers of the settings with `format: password`, `writeOnly: true` or `x-sensitive: true`.
+#[must_use]
+pub fn marked_paths(package: &Package, settings: &Value) -> Vec<String> {
+    let mut paths = Vec::new();
+    if let Some(schema) = &package.settings_schema {
+        collect(schema.document(), settings, "", &mut paths);
+    }
+    if let Some(schema) = package.source.get("values.schema.json").and_then(|it| serde_json::from_slice(it).ok()) {
+        collect(&schema, settings, "", &mut paths);
+    }
+    paths
+}
+
+fn collect(schema: &Value, value: &Value, pointer: &str, paths: &mut Vec<String>) {
+    if !schema.is_object() {
+        return;
+    }
+    if schema["format"] == "password" || schema["writeOnly"] == true || schema["x-sensitive"] == true {
+        return paths.push(pointer.to_owned());
+    }
+    for branch in ["allOf", "anyOf", "oneOf"].into_iter().filter_map(|key| schema[key].as_array()).flatten() {
+        collect(branch, value, pointer, paths);
+    }
+    for (key, member) in value.as_object().into_iter().flatten() {
+        let declared = schema["properties"].get(key);
+        // Patterns are not evaluated: a marked one covers every undeclared key.
+        let patterns = schema["patternProperties"].as_object().filter(|_| declared.is_none());
+        for inner in
+            patterns.into_iter().flat_map(|it| it.values()).chain(declared.or(schema.get("additionalProperties")))
+        {
+            collect(inner, member, &join(pointer, key), paths);
+        }
+    }
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        collect(&schema["items"], item, &format!("{pointer}/{index}"), paths);
+    }
+}
+
+/// Replaces redacted values by those of `known`, and drops those that it lacks.
+pub(crate) fn restore(shown: &Value, known: &Value) -> Option<Value> {
+    Some(match shown {
+        Value::String(text) if text.contains(REDACTED) => Some(known.clone()).filter(|it| !it.is_null())?,
+        Value::Object(map) => {
+            map.iter().filter_map(|(key, it)| Some((key.clone(), restore(it, &known[key])?))).collect()
+        }
+        Value::Array(items) => items.iter().enumerate().filter_map(|(index, it)| restore(it, &known[index])).collect(),
+        other => other.clone(),
+    })
+}

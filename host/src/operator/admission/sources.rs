@@ -1,0 +1,45 @@
+//! Checks that the requester may read the sources in `spec.settingsFrom`.
+//!
+//! The webhook never reads them. Its callers are not authenticated, so no answer may depend on their contents.
+
+use barbless_cluster::{Access, Cluster, User};
+use barbless_domain::admission::Decision;
+use barbless_domain::event::Failure;
+use barbless_domain::settings_from::{SETTINGS_FROM, SOURCES_MAX, SettingsSource};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+pub(super) async fn authorize(
+    cluster: &Cluster,
+    user: &User,
+    namespace: &str,
+    application: &Value,
+) -> Result<Decision, Failure> {
+    let sources = Option::<Vec<SettingsSource>>::deserialize(&application["spec"]["settingsFrom"]);
+    let sources = sources.ok().map(Option::unwrap_or_default).filter(|it| it.len() <= SOURCES_MAX);
+    let sources =
+        sources.ok_or_else(|| Failure::new("BadReview", format!("{SETTINGS_FROM} does not match the CRD")))?;
+    let mut decision = Decision::default();
+    for (index, source) in sources.iter().enumerate() {
+        if let Err(failure) = check(cluster, user, namespace, source).await {
+            decision.refuse(&format!("{SETTINGS_FROM}[{index}]"), failure);
+        }
+    }
+    Ok(decision)
+}
+
+async fn check(cluster: &Cluster, user: &User, namespace: &str, source: &SettingsSource) -> Result<(), Failure> {
+    source.check()?;
+    let resource = if source.is_secret() { "secrets" } else { "configmaps" };
+    let access = Access { verb: "get", resource, namespace, name: &source.name, ..Access::default() };
+    match cluster.review_access(user, access).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(source
+            .failure("SettingsSourceForbidden", &format!("user '{}' may not get it", user.username))
+            .hint("changing the version, the settings or their sources requires access to every source")),
+        Err(error) => Err(Failure {
+            retry_after_ms: Some(1000),
+            ..source.failure("AccessReviewFailed", &error.chain()).hint("try again")
+        }),
+    }
+}

@@ -1,0 +1,78 @@
+//! Finds secrets by their form: PEM private keys, base64 and whole words.
+
+use base64::Engine as _;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+
+use super::REDACTED;
+
+/// The shortest decoded text that is searched for secrets.
+const DECODED_BYTES_MIN: usize = 8;
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_allow_trailing_bits(true)
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// Where the first PEM private key begins.
+pub(crate) fn find_private_key(text: &str) -> Option<usize> {
+    const BEGIN: &str = "-----BEGIN ";
+    text.match_indices(BEGIN)
+        .map(|(at, _)| at)
+        .find(|at| text[at + BEGIN.len()..].split('-').next().is_some_and(|label| label.contains("PRIVATE KEY")))
+}
+
+/// A key without its last line was truncated, so the rest of the text is removed.
+pub(crate) fn mask_private_keys(mut text: &str) -> String {
+    let mut masked = String::new();
+    while let Some(at) = find_private_key(text) {
+        masked.extend([&text[..at], REDACTED]);
+        let end = text[at..].split_once("-----END ").and_then(|(_, rest)| rest.split_once("-----"));
+        text = end.map_or("", |(_, rest)| rest);
+    }
+    masked + text
+}
+
+fn is_base64(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '+' | '/')
+}
+
+/// The readable texts inside the base64 parts of a text, wherever their encoding starts.
+pub(crate) fn decoded_texts(text: &str) -> Vec<String> {
+    let mut texts = Vec::new();
+    for run in text.split(|c| !is_base64(c)).filter(|run| run.len() * 3 / 4 >= DECODED_BYTES_MIN) {
+        for shifted in (0..4).map(|offset| &run[offset..]) {
+            let whole = shifted.len() - usize::from(shifted.len() % 4 == 1);
+            let bytes = BASE64.decode(&shifted[..whole]).unwrap_or_default();
+            let readable = bytes.utf8_chunks().map(|chunk| chunk.valid());
+            texts.extend(readable.filter(|it| it.len() >= DECODED_BYTES_MIN).map(str::to_owned));
+        }
+    }
+    texts
+}
+
+/// Masks each base64 string that contains a secret.
+pub(crate) fn mask_base64(mut text: &str, has_secret: impl Fn(&str) -> bool) -> String {
+    let mut masked = String::with_capacity(text.len());
+    while let Some(start) = text.find(is_base64) {
+        let (before, rest) = text.split_at(start);
+        let (run, after) = rest.split_at(rest.find(|c| !is_base64(c)).unwrap_or(rest.len()));
+        let is_secret = decoded_texts(run).iter().any(|decoded| has_secret(decoded));
+        masked.extend([before, if is_secret { REDACTED } else { run }]);
+        text = if is_secret { after.trim_start_matches('=') } else { after };
+    }
+    masked + text
+}
+
+/// Masks a text where it is not part of a longer word.
+pub(crate) fn mask_word(text: &str, word: &str) -> String {
+    let (mut masked, mut copied) = (String::new(), 0);
+    for (at, _) in text.match_indices(word) {
+        let end = at + word.len();
+        if !text[..at].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric) {
+            masked.extend([&text[copied..at], REDACTED]);
+            copied = end;
+        }
+    }
+    masked + &text[copied..]
+}

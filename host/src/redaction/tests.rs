@@ -1,0 +1,67 @@
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use super::*;
+
+fn redacted(redactor: &Redactor, text: &str) -> String {
+    redactor.secrets().mask_text(text)
+}
+
+#[test]
+fn base64_is_masked_at_every_alignment() {
+    let redactor = Redactor::default();
+    redactor.add_texts(["pässw0rd"]);
+    for (inner, outer) in (0..3).flat_map(|inner| (0..4).map(move |outer| ("u".repeat(inner), "x".repeat(outer)))) {
+        let text = format!("a {outer}{} b", STANDARD.encode(format!("{inner}pässw0rd")));
+        assert_eq!(redacted(&redactor, &text), "a (redacted) b");
+    }
+    let other = STANDARD.encode("nothing to hide");
+    assert_eq!(redacted(&redactor, &other), other);
+}
+
+#[test]
+fn private_keys_are_masked_without_registration_and_certificates_are_not() {
+    let pem = |label| format!("-----BEGIN {label}-----\nTm90QUtleQ\n-----END {label}-----");
+    let (redactor, key, certificate) = (Redactor::default(), pem("EC PRIVATE KEY"), pem("CERTIFICATE"));
+    assert_eq!(redacted(&redactor, &format!("{certificate} {key:?}.")), format!("{certificate} \"(redacted)\"."));
+    assert_eq!(redacted(&redactor, &key[..36]), REDACTED);
+    assert_eq!(redacted(&redactor, &STANDARD.encode(key)), REDACTED);
+}
+
+#[test]
+fn short_passwords_are_masked_as_words_and_names_stay_readable() {
+    let redactor = Redactor::default();
+    redactor.add_settings(&json!({"password": "cont", "existingSecret": "my-credentials"}), None);
+    redactor.add_objects(&[
+        json!({"kind": "Secret", "stringData": {"user": "postgres", "port": "5432", "pin": 4711}}),
+        json!({"kind": "Service", "metadata": {"name": "postgres-0"}}),
+    ]);
+    let public = "container postgres-0:5432 my-credentials";
+    assert_eq!(redacted(&redactor, &format!("{public} cont 4711")), format!("{public} (redacted) (redacted)"));
+}
+
+#[test]
+fn a_flood_of_secrets_is_bounded_and_displaces_no_setting() {
+    let redactor = Redactor::default();
+    redactor.add_settings(&json!({"password": "the-setting"}), None);
+    for number in 0..TEXTS_MAX + 5 {
+        redactor.add_objects(&[json!({"kind": "Secret", "stringData": {"k": format!("token-{number:08}")}})]);
+    }
+    assert!(redactor.secrets().texts().len() <= TEXTS_MAX);
+    assert_eq!(redacted(&redactor, &format!("the-setting token-{TEXTS_MAX:08}")), "(redacted) (redacted)");
+}
+
+#[test]
+fn a_log_line_is_redacted_by_its_application_or_else_by_all() {
+    let id = ApplicationId::new("logs", "one").unwrap();
+    let redactor = Redactor::of(&id);
+    redactor.add_texts(["only-in-one"]);
+    for (application, expected) in
+        [(Some(&*id.to_string()), REDACTED), (None, REDACTED), (Some("other"), "only-in-one")]
+    {
+        let mut line = "only-in-one".to_owned();
+        logs::redact(application, [&mut line]);
+        assert_eq!(line, expected);
+    }
+}
