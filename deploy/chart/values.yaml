@@ -17,6 +17,8 @@ watchNamespace: ""
 config:
   platform: {}
   grants: []
+  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval (docs/deletion.md).
+  unattendedDeletion: false
 
 # The modules and global hooks of the platform (docs/modules.md). They need grants with `modules` in `config.grants`.
 modules:

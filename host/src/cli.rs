@@ -17,7 +17,7 @@ mod operator;
 pub mod package;
 mod permissions;
 
-pub use debug::{Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
+pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
 pub use health::{Health, HealthChecks};
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use https::Https;

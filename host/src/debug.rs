@@ -14,6 +14,7 @@ use crate::report::{Exit, Report, printable};
 use crate::{app, history};
 
 pub mod api;
+mod approve;
 mod auth;
 mod client;
 mod leader;
@@ -58,6 +59,7 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
             let now = jiff::Timestamp::now().to_string();
             annotate(&args.named, args.output, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
         }
+        DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
         DebugCommand::Skip(args) => {
             Box::pin(confirm_hooks(args)).await?;
             annotate(&args.named, args.output, |requests| skips(args, requests)).await

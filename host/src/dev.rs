@@ -460,6 +460,7 @@ async fn start(
     });
     let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
     instance.auto_grant = auto_grant(&args.package, &instance.grants);
+    instance.approval.policy = driver::approval::Policy::Warn;
     let handle = driver::start(Arc::clone(&services), instance);
     let observer = tokio::spawn(observe::observe(cluster.clone(), id.clone(), manifest.name.clone(), handle.clone()));
     cluster

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use barbless_domain::effect::{Cause, Effect};
 use barbless_domain::event::{Answer, Desired, Event, Failure};
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::pipeline::{self, App};
 use barbless_domain::queue::{Moments, Ticket, Time};
 use barbless_domain::status::Status;
@@ -22,9 +23,13 @@ use crate::metrics::Registration;
 use crate::notice::Notice;
 
 mod adoption;
+pub(crate) mod approval;
 mod bindings;
+mod capabilities;
 mod definitions;
 mod delete_hooks;
+mod filter_retries;
+mod generated;
 mod health;
 mod hooks;
 pub(crate) mod inspect;
@@ -33,6 +38,8 @@ pub(crate) mod jq;
 pub(crate) mod library;
 mod log;
 mod lookup;
+mod maintenance;
+mod manifests;
 pub(crate) mod package;
 pub(crate) mod permissions;
 mod records;
@@ -44,9 +51,11 @@ mod requests;
 mod seed;
 mod selection;
 pub(crate) mod settings;
+pub(crate) mod settings_from;
 pub mod shown;
 mod spans;
 pub(crate) mod survey;
+mod terminating;
 pub(crate) mod trial;
 pub(crate) mod webhooks;
 
@@ -55,7 +64,7 @@ pub use instance::{Instance, Services};
 pub use library::Library;
 pub(crate) use package::{failure_of, with_hint};
 pub(crate) use release::cluster_failure;
-pub(crate) use render::{View, render_package};
+pub(crate) use render::{View, render_offline, render_package};
 pub(crate) use seed::Seed;
 use shown::Changes;
 pub use shown::State;
@@ -156,7 +165,11 @@ impl LoopClock {
 
 /// Starts the loop of an application.
 #[must_use]
-pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
+pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
+    // The loop of a module outlives its Module object, which is recreated if somebody deletes it.
+    if let Some(uid) = instance.uid.as_deref().filter(|_| !instance.id.is_module()) {
+        Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);
+    }
     let (events, inbox) = mpsc::channel(EVENTS);
     let (shown, state) = State::new(App::with_intervals(instance.id.clone(), instance.intervals));
     let (status, statuses) = watch::channel(None);
@@ -194,7 +207,9 @@ pub fn start(services: Arc<Services>, instance: Instance) -> Handle {
 pub(crate) async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
     let (events, _) = mpsc::channel(1);
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
+    // Even while the removal waits: nothing answers them any more.
     webhooks::unregister(&context).await?;
+    Box::pin(approval::check_removal(&context, true)).await?;
     match Box::pin(release::uninstall(&context, true, &CancellationToken::new())).await {
         Answer::Failed(failure) => Err(failure),
         _ => Ok(()),
@@ -210,7 +225,8 @@ struct Context {
 }
 
 impl Context {
-    fn notice(&self, notice: Notice) {
+    fn notice(&self, mut notice: Notice) {
+        self.instance.redactor.redact_notice(&mut notice);
         log::notice(&self.instance.id, &notice);
         self.services.notices.send(&self.instance.id.to_string(), notice);
     }
@@ -290,7 +306,8 @@ impl Driver {
             // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
             if follows && event != Event::Paused(true) && platform.borrow().has_changed() {
                 let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
-                self.step(Event::Requirements(package::unmet_requirements(&self.context)));
+                let unmet = self.check_requirements();
+                self.step(Event::Requirements(unmet));
                 if !known.renders_like(&before) {
                     self.step(Event::PlatformChanged);
                 }
@@ -313,7 +330,8 @@ impl Driver {
         }
     }
 
-    fn step(&mut self, event: Event) {
+    fn step(&mut self, mut event: Event) {
+        self.context.instance.redactor.redact_event(&mut event);
         let now = self.clock.now();
         self.spans.before(&event);
         let effects = self.state.step(|app| pipeline::step(app, event, now));
@@ -327,10 +345,17 @@ impl Driver {
         }
         // Answered here and now, so that no change of the platform overtakes the answer.
         if let Some((ticket, what)) = asked {
-            let answer = Answer::Requirements(package::unmet_requirements(&self.context));
+            let answer = Answer::Requirements(self.check_requirements());
             self.context.notice(Notice::Ended { what, ms: 0, outcome: outcome(&answer) });
             self.step(Event::Answered(ticket, answer));
         }
+    }
+
+    /// Returns the unmet requirements, after telling the application whether they are only unknown.
+    fn check_requirements(&mut self) -> Vec<String> {
+        let (unmet, unknown) = package::check_requirements(&self.context);
+        self.step(Event::Unsettled(unknown));
+        unmet
     }
 
     /// Keeps what performers of effects need to know of the object.
@@ -366,6 +391,7 @@ impl Driver {
             }
             effect => {
                 let Some(ticket) = effect.ticket() else { return };
+                self.state.read(|app| self.context.instance.approval.observe(app));
                 let stop = Stop::default();
                 self.flying.insert(ticket, stop.clone());
                 let span = self.spans.of(&effect);
@@ -394,7 +420,7 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     let token = stop.token.clone();
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let begun = Instant::now();
-    let work = tokio::spawn(act(Arc::clone(&context), effect, stop).in_current_span());
+    let work = tokio::spawn(act_if_approved(Arc::clone(&context), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %context.instance.id, %error, "an effect ended in a panic: this is a bug of the host");
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
@@ -425,6 +451,14 @@ fn elapsed_ms(begun: Instant) -> u64 {
     u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
+async fn act_if_approved(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
+    match effect {
+        // The most frequent effect, and a large one to clone.
+        Effect::RunHook { .. } => act(context, effect, stop).await,
+        _ => approval::guard(&context, &effect, act(Arc::clone(&context), effect.clone(), stop)).await,
+    }
+}
+
 /// Each effect is a future of its own on the heap: together they would be a very large one.
 async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
     fn boxed(future: impl Future<Output = Answer> + Send + 'static) -> BoxFuture<'static, Answer> {
@@ -448,9 +482,15 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             bindings::stop(&context).await;
             Answer::Done
         }),
-        Effect::RunHook { hook, trigger, attempt, .. } => {
-            boxed(async move { hooks::run(&context, &hook, trigger, attempt, &stop).await })
-        }
+        Effect::RunHook { hook, trigger, attempt, .. } => boxed(async move {
+            let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
+            let answer = hooks::run(&context, &hook, trigger, attempt, &stop).await;
+            if deletes {
+                Box::pin(terminating::tolerate_hook_failure(&context, &hook, attempt, answer)).await
+            } else {
+                answer
+            }
+        }),
         // Whether objects are taken over, and what is done about fields of others, is for the plan to use.
         Effect::Render { maintenance, take_over, .. } => boxed(async move {
             let rendered = release::render(&context, maintenance, take_over).await;

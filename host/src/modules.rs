@@ -19,6 +19,7 @@ use crate::report::{Exit, Report};
 mod conductor;
 mod configs;
 mod objects;
+mod purge;
 
 pub(crate) use conductor::lead;
 pub(crate) use objects::stand_by;

@@ -1,7 +1,14 @@
 //! Ordinary mistakes neither destroy data nor reveal secrets.
 
+mod approval;
+mod canaries;
 mod crds;
 mod discovery;
+mod full_disk;
 mod generated;
+mod lifecycle;
 mod local_failures;
+mod local_files;
 mod mistakes;
+mod namespaces;
+mod settings_from;

@@ -24,6 +24,7 @@ use crate::error::{ConflictingField, Error, FieldConflict};
 
 mod apply;
 mod claims;
+mod data_loss;
 mod deploy;
 mod executor;
 mod external;
@@ -31,6 +32,7 @@ mod hooks;
 mod output;
 mod ownership;
 mod pods;
+mod precondition;
 mod remove;
 mod waiter;
 

@@ -190,6 +190,9 @@ impl Cluster {
                 }
                 answer => answer?,
             };
+            if answer.get("items").is_none() && !answer["kind"].as_str().is_some_and(|kind| kind.ends_with("List")) {
+                return Err(Error::Malformed { object: what, why: "the response is not a list".to_owned() });
+            }
             let token = answer.pointer("/metadata/continue").and_then(Value::as_str).unwrap_or_default().to_owned();
             if let Some(Value::Array(items)) = answer.get_mut("items").map(Value::take) {
                 let is_kept = |item: &Value| {

@@ -25,6 +25,8 @@ pub const KIND: &str = "OperatorConfiguration";
 pub struct Configuration {
     /// The platform, without what only the cluster knows.
     pub platform: Platform,
+    /// PVCs, Namespaces and CRDs are deleted without approval.
+    pub unattended_deletion: bool,
     grants: Vec<Rule>,
     /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
     removed_modules: Option<BTreeSet<String>>,
@@ -65,6 +67,7 @@ struct File {
     kind: String,
     platform: Option<Value>,
     grants: Option<Vec<Value>>,
+    unattended_deletion: Option<Value>,
 }
 
 #[derive(Default, Deserialize)]
@@ -115,6 +118,8 @@ impl Configuration {
         });
         let platform =
             Platform { deckhouse_version, modules: modules.collect(), values: section.values, ..Platform::default() };
+        let unattended_deletion =
+            file.unattended_deletion.and_then(|it| reading.part("/unattendedDeletion", &it)).unwrap_or(false);
         let mut grants = Vec::new();
         for (index, rule) in file.grants.iter().flatten().enumerate() {
             let Some(rule) = reading.part::<Rule>(&format!("/grants/{index}"), rule) else { continue };
@@ -131,7 +136,11 @@ impl Configuration {
             }
             grants.push(rule);
         }
-        if reading.problems.is_empty() { Ok(Self { platform, grants, removed_modules }) } else { Err(reading.problems) }
+        if reading.problems.is_empty() {
+            Ok(Self { platform, unattended_deletion, grants, removed_modules })
+        } else {
+            Err(reading.problems)
+        }
     }
 
     /// Records which entries of `platform.modules` were removed since the previous configuration.
@@ -197,7 +206,8 @@ impl Reading<'_> {
 
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
         let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
-        self.problems
-            .push(problem.hint(format!("the file has `kind: {KIND}`, `platform` and `grants`: see docs/operator.md")));
+        self.problems.push(problem.hint(format!(
+            "the file has `kind: {KIND}`, `platform`, `grants` and `unattendedDeletion`: see docs/operator.md"
+        )));
     }
 }

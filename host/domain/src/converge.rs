@@ -19,6 +19,7 @@ use crate::limits;
 use crate::queue::{Backoff, OnFailure, Position, Queue, Ticket, Time};
 use crate::requirement::Platform;
 
+mod approval;
 mod decision;
 mod graph;
 mod inspect;
@@ -28,7 +29,8 @@ mod task;
 mod unknown;
 mod work;
 
-use decision::{Decision, SWITCHED_OFF, Verdict};
+pub(crate) use decision::SWITCHED_OFF;
+use decision::{Decision, Verdict};
 use graph::Tier;
 pub use graph::{Cycle, Graph, ModuleId};
 pub use inspect::ModuleView;
@@ -176,6 +178,8 @@ struct Standing {
     tier: Tier,
     /// Something of it may be in the cluster.
     present: bool,
+    /// Its removal waits for approval, or for a dependant that does.
+    removal_postponed: bool,
     /// The version whose run succeeded last, in this process or an earlier one.
     installed: Option<Version>,
     /// Its definitions are applied, or it has none.
@@ -209,6 +213,7 @@ impl Scheduler {
             verdict: Verdict::Disabled(Vec::new()),
             tier: Tier::of(module),
             present: found.contains_key(&id),
+            removal_postponed: false,
             installed: found.get(&id).cloned().flatten(),
             ensured: !module.has_crds,
             due: false,
@@ -254,6 +259,7 @@ impl Scheduler {
         match input {
             Input::Configured(wishes) => {
                 self.wishes = wishes;
+                self.retry_postponed_removals();
                 self.add(QueueId::MAIN, Position::Head, vec![Task::ApplyKubeConfigValues]);
             }
             Input::Signal(module, Signal::TurnWanted(cause)) => self.turn_wanted(module, cause),

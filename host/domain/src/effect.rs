@@ -145,7 +145,7 @@ pub enum Effect {
         step: DeletionStep,
     },
     /// Write down how far a suspension has come; its steps are the first three of a deletion. Answered with
-    /// [`crate::event::Answer::Persisted`].
+    /// [`crate::event::Answer::Persisted`]. The first step fails while the suspension needs [approval](crate::approval).
     PersistSuspension {
         /// To be given back.
         ticket: Ticket,

@@ -8,6 +8,7 @@
 #![warn(missing_docs)]
 
 pub mod admission;
+pub mod approval;
 pub mod catalogue;
 pub mod configuration;
 pub mod converge;
@@ -41,6 +42,8 @@ pub mod rotation;
 pub mod run;
 pub mod schedule;
 pub mod schema;
+pub mod sensitive;
+pub mod settings_from;
 pub mod snapshot;
 pub mod status;
 pub mod values;

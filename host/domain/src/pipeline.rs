@@ -25,6 +25,7 @@ use crate::status::{Facts, Status};
 
 mod acts;
 mod answers;
+mod approval;
 mod freeze;
 mod hooks;
 pub mod inspect;
@@ -108,6 +109,8 @@ pub struct App {
     quiet_until: Option<Time>,
     /// Step of a suspension that is written down.
     suspension: Option<DeletionStep>,
+    /// When a postponed suspension is retried.
+    recheck_at: Option<Time>,
     /// It begins nothing, for modules are at work.
     paused: Tracked<bool>,
     /// What its requirements have become during the pause. Only the last of that counts: one module may be taking the place
@@ -199,6 +202,7 @@ impl App {
             shown: None,
             quiet_until: None,
             suspension: None,
+            recheck_at: None,
             paused: Tracked::default(),
             unmet_meanwhile: None,
             requirements_unknown: None,
@@ -258,7 +262,7 @@ impl App {
     /// What users see.
     #[must_use]
     pub fn status(&self) -> Status {
-        crate::status::of(self)
+        crate::status::with_approval(self, crate::status::of(self))
     }
 
     /// When [`Event::Tick`] is wanted, if nothing happens before.
@@ -271,6 +275,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
             .chain(self.quiet_until)
             .chain(self.turns.withdraw_at)
             .min()
@@ -341,7 +346,12 @@ impl App {
             Some(head) => head.failure.is_none(),
             None => self.facts.awaits_health(),
         };
-        same_wish && on_its_way && !self.removing && self.unmet().is_empty() && !self.facts.has_news()
+        same_wish
+            && on_its_way
+            && self.missing_settings().is_none()
+            && !self.removing
+            && self.unmet().is_empty()
+            && !self.facts.has_news()
     }
 
     // ---- events ----
@@ -393,6 +403,9 @@ impl App {
             self.begin_update(Cause::Scheduled, now, out);
             return;
         };
+        if old.retry != new.retry || old.generation != new.generation {
+            self.recheck_at = Some(now);
+        }
         if old.version != new.version {
             self.begin_update(Cause::UpdateStarted, now, out);
         } else if old.settings != new.settings {
@@ -442,6 +455,9 @@ impl App {
         }
         if applies {
             self.facts.applying();
+        }
+        if let Some(head) = self.lifecycle.head_mut() {
+            head.failure.take_if(|it| it.reason == crate::approval::APPROVAL_REQUIRED);
         }
         self.facts.tracking = Some(Arc::new(tracking.bounded()));
     }

@@ -18,6 +18,7 @@ use crate::operation::Propagation;
 mod accept;
 pub mod adoption;
 pub mod conflict;
+pub mod data_loss;
 mod definition;
 mod digest;
 mod directives;

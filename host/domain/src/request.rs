@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::event::{Desired, Failure, RefusedRequest};
 use crate::limits::FIELD_CONFLICTS_BYTES;
 use crate::release::conflict;
@@ -75,6 +76,10 @@ impl Requests {
             retry.push_str(KEEP_SECRETS);
         }
         retry.push_str(text(ROTATE_SECRETS).unwrap_or_default());
+        if let Some(approval) = text(APPROVE_DELETION) {
+            // Setting it resumes the waiting operation at once.
+            retry.extend([APPROVE_DELETION, approved_id(approval)]);
+        }
         let rollback_to = text(ROLLBACK_TO).and_then(|value| {
             // A sign or a space is no number of Helm's.
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());

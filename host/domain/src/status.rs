@@ -20,6 +20,7 @@ use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 
 mod activity;
+mod approval;
 mod disabled;
 mod facts;
 mod frozen;
@@ -27,6 +28,7 @@ mod frozen;
 mod tests;
 
 pub use activity::{Activity, Milestone};
+pub(crate) use approval::with_approval;
 pub use facts::Facts;
 
 /// In the message of a module, before the name of the failing one that it waits for.
@@ -501,7 +503,8 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
     if app.frozen().is_some() && app.is_held() {
-        return "frozen until its requirements are known".to_owned();
+        let what = if app.missing_settings().is_some() { "settings" } else { "requirements" };
+        return format!("frozen until its {what} are known");
     }
     if let Some(other) = &app.facts().held_up_by {
         return format!("{HELD_UP_BY}module/{other}");

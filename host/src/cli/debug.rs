@@ -32,6 +32,8 @@ pub enum DebugCommand {
     Retry(Retry),
     /// Go on without some hooks, until --undo.
     Skip(Skip),
+    /// Approve what an application or module waits for, such as the deletion of a PVC. `why` shows it.
+    Approve(Approve),
 }
 
 /// Which cluster, as whom, and where its operator is.
@@ -191,6 +193,20 @@ pub struct Skip {
     /// Let these hooks run again; all if none is named.
     #[arg(long)]
     pub undo: bool,
+    /// How the result is printed.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Listing,
+}
+
+/// `barbless approve`
+#[derive(Debug, Args)]
+pub struct Approve {
+    /// Which application or module.
+    #[command(flatten)]
+    pub named: Named,
+    /// Approve only the request with this ID, as the status shows it. Default: the request that is pending now.
+    #[arg(long)]
+    pub id: Option<String>,
     /// How the result is printed.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,

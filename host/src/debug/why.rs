@@ -105,6 +105,10 @@ fn diagnose<'a>(
     if let Some((_, other)) = field("message").rsplit_once(HELD_UP_BY) {
         it.suggest(format!("barbless why {}", quoted(other)), "the failure that it waits for");
     }
+    if let Some((id, message)) = super::approve::pending(status) {
+        it.causes.push(vec![link("approval", message)]);
+        it.suggest(format!("barbless approve {} --id {id}", it.application), "delete these objects and their data");
+    }
     it.hook(status);
     let path = worst_path(roots);
     it.objects(&path);

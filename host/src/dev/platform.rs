@@ -105,7 +105,7 @@ fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Rep
     let grants = ["modules", "packages"].map(|key| json!({key: ["*"], "asRequested": true}));
     let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
     let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
-    let configuration = json!({"kind": KIND, "platform": platform, "grants": grants});
+    let configuration = json!({"kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true});
     std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
     // The Lease outlasts the sleep of a laptop.
     let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];

@@ -13,13 +13,14 @@ use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::pipeline::{DeletionStep, Intervals};
 use barbless_domain::queue::Time;
+use barbless_domain::release::InventoryItem;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_helm_values;
-use barbless_domain::requirement::Platform;
+use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run;
 use barbless_domain::run::SnapshotState;
@@ -38,6 +39,7 @@ use super::release::Planned;
 use super::seed::Seed;
 use crate::metrics::Metrics;
 use crate::notice::Notices;
+use crate::redaction::Redactor;
 use crate::runs::RunLog;
 
 /// What all applications of a process share. A clone is cheap and shares all of it.
@@ -142,6 +144,8 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
+    /// Whether deleting data needs approval.
+    pub(crate) approval: super::approval::Approval,
     /// Set by local commands that grant whatever else the package needs.
     pub(crate) auto_grant: Option<super::permissions::AutoGrant>,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
@@ -151,16 +155,20 @@ pub struct Instance {
     pub(super) serving: super::webhooks::Serving,
     /// The uid of its `Application`; without it there are no Events.
     pub uid: Option<String>,
+    /// What is known about the modules that its platform lacks. It changes only under the write lock of [`Services::platform`].
+    pub(crate) absent_modules: watch::Receiver<AbsentModules>,
     /// How long it waits.
     pub intervals: Intervals,
     /// Helm hooks are left out.
     pub skip_helm_hooks: bool,
-    /// Seed of random functions of the templates of a release that has none yet; a new one unless given.
+    /// A fixed seed for new random values, for renders that are never applied.
     pub(crate) known_seed: Option<Seed>,
     /// A moment in place of the clock of the machine.
     pub moment: Option<Time>,
     /// Takes what a module tells its scheduler; it does not wait.
     pub(crate) scheduler: Option<Box<dyn Fn(Signal) + Send + Sync>>,
+    /// Its secrets.
+    pub(crate) redactor: Arc<Redactor>,
     data: Mutex<Data>,
     pub(super) bindings: tokio::sync::Mutex<Option<Bindings>>,
     /// Held from the check of the values of a run until they are committed, operations included: what was found valid
@@ -184,6 +192,8 @@ pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
     /// `spec.settings` as they were seen last; not checked.
     pub(super) wanted: Value,
+    /// The settings of the last revision. Delete hooks get them in place of `spec.settingsFrom`.
+    pub(super) released_settings: Value,
     /// The take-over annotation as it was seen last.
     pub(super) take_over: bool,
     /// The values of the adopted Helm release; they lie beneath `spec.settings`.
@@ -206,9 +216,11 @@ pub(super) struct Data {
     pub(super) snapshots: BTreeMap<String, BTreeMap<String, SnapshotStore>>,
     pub(super) planned: Option<Arc<Planned>>,
     /// The objects of the last revision that have to be in the cluster, if this process knows them.
-    pub(super) lasting: Option<Arc<[ObjectRef]>>,
-    /// Seed of random functions until the release has it.
-    pub(super) seed: Option<Seed>,
+    pub(super) lasting: Option<Arc<[InventoryItem]>>,
+    /// The last render found Secrets of the release, but no records.
+    pub(super) awaits_records: bool,
+    /// When a generated certificate is due for renewal.
+    pub(super) next_renewal: Option<Time>,
 }
 
 impl Data {
@@ -263,14 +275,17 @@ impl Instance {
     #[must_use]
     pub fn new(id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants) -> Self {
         Self {
+            redactor: Redactor::of(&id),
             id,
             bundles,
             grants,
+            approval: super::approval::Approval::default(),
             auto_grant: None,
             operator_namespace: None,
             registrar: None,
             serving: super::webhooks::Serving::default(),
             uid: None,
+            absent_modules: watch::channel(AbsentModules::all_disabled()).1,
             intervals: Intervals::default(),
             skip_helm_hooks: false,
             known_seed: None,
@@ -299,22 +314,12 @@ impl Instance {
         self.monitor.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The seed of random functions of the templates: that of the release, or else one that stays the same until there
-    /// is a release.
+    /// A seed for the new random values of one render.
     ///
     /// # Errors
     /// If the system gives no randomness.
-    pub(super) fn seed(&self, released: Option<Seed>) -> Result<Seed, Failure> {
-        if let Some(seed) = released.or(self.known_seed) {
-            return Ok(seed);
-        }
-        let mut data = self.data();
-        if let Some(seed) = data.seed {
-            return Ok(seed);
-        }
-        let seed = Seed::fresh().map_err(|error| Failure::new("NoRandomness", error.to_string()))?;
-        data.seed = Some(seed);
-        Ok(seed)
+    pub(super) fn seed(&self) -> Result<Seed, Failure> {
+        self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Failure::new("NoRandomness", error.to_string()))
     }
 
     /// The package in force.

@@ -112,7 +112,7 @@ pub(crate) async fn rehearse(services: Arc<Services>, instance: Instance, desire
                 package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded)
             }
             Effect::Adopt { .. } => done(package::adopt(&context)),
-            Effect::CheckRequirements { .. } => match package::unmet_requirements(&context) {
+            Effect::CheckRequirements { .. } => match package::check_requirements(&context).0 {
                 unmet if unmet.is_empty() => Answer::Requirements(unmet),
                 unmet => {
                     let hint = "install what is asked for, or take another version of the package";
@@ -175,6 +175,11 @@ pub(crate) async fn rehearse(services: Arc<Services>, instance: Instance, desire
         app = next;
         waiting.extend(effects);
     }
+    if let Some(planned) = rehearsal.planned.as_ref().filter(|_| rehearsal.applies)
+        && let Err(failure) = Box::pin(super::approval::check_apply(&context, planned)).await
+    {
+        rehearsal.failure.get_or_insert(failure);
+    }
     (rehearsal.values, rehearsal.settings) = context.instance.documents();
     rehearsal
 }
@@ -219,12 +224,16 @@ pub(super) async fn listed(
     let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, first_list(events)).await;
     let objects =
         first.unwrap_or(Err(Trouble::Silence)).map_err(|trouble| bindings::not_synchronised(&name, &trouble))?;
+    let mut store = SnapshotStore::new(binding);
     let mut projected = Vec::with_capacity(objects.len());
     for object in objects {
         let one = bindings::project(context, package, &hook.name, binding, &object).await;
+        if one.is_err() && bindings::is_cluster_wide(context, binding, &object) {
+            projected.extend(store.fallback(&object, binding.keep_full_objects));
+            continue;
+        }
         projected.push(one.map_err(|why| bindings::not_synchronised(&name, &Trouble::of_filter(&object, &why)))?);
     }
-    let mut store = SnapshotStore::new(binding);
     store.replace(projected);
     Ok(store)
 }

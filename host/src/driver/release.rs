@@ -28,7 +28,7 @@ use super::adoption::Adoption;
 use super::instance::Instance;
 use super::manifests::ReleaseRenderer;
 use super::render::default_release_name;
-use super::{Context, delete_hooks, generated, health, permissions, records};
+use super::{Context, delete_hooks, generated, health, maintenance, permissions, records, terminating};
 use crate::notice::Notice;
 
 /// Field manager of everything that is rendered.
@@ -53,6 +53,14 @@ pub(crate) struct Planned {
     next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.
     resumes: bool,
+    /// Whether the plan has the maintenance label.
+    maintenance: bool,
+    /// Conflict rules that apply after the user's.
+    pub(crate) restoring_rules: Vec<conflict::Rule>,
+    /// What the plan is compared with.
+    released: Option<Released>,
+    /// Whether a process ended before it superseded the previous revision.
+    several_deployed: bool,
 }
 
 impl Planned {
@@ -60,14 +68,7 @@ impl Planned {
     pub(super) fn facts(&self) -> Rendered {
         Rendered {
             digest: self.plan.digest.clone(),
-            released: self.last.as_ref().map(|last| Released {
-                revision: last.revision,
-                version: last.package.1.clone(),
-                set_aside: last.set_aside.clone(),
-                digest: last.digest.clone(),
-                deployed: last.status == ReleaseStatus::Deployed,
-                maintenance: last.maintenance,
-            }),
+            released: self.released.clone(),
             missing: u32::try_from(self.missing.len()).unwrap_or(u32::MAX),
         }
     }
@@ -119,7 +120,17 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         skip_hooks: context.instance.skip_helm_hooks
             || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package)),
     };
+    let unlabelled = (maintenance && record.is_some_and(|it| it.set_aside.is_some())).then(|| PlanInput {
+        maintenance: false,
+        rendered: input.rendered.clone(),
+        definitions: input.definitions.clone(),
+        ..input
+    });
     let plan = permissions::checked_plan(context, &package.grant, input, made.missing).await?;
+    let unlabelled = match unlabelled {
+        Some(input) => Box::pin(self::plan(context, &package.grant, input)).await?.digest,
+        None => plan.digest.clone(),
+    };
     let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
     release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
     if let Some(adoption) = adoption {
@@ -127,11 +138,15 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     }
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {
-            cluster.missing(&context.instance.id, &lasting(previous)).await.map_err(cluster_failure)?
+            cluster.missing_items(&context.instance.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
     Ok(Planned {
+        maintenance,
+        restoring_rules: maintenance::restoring_rules(&history, &plan, maintenance),
+        released: maintenance::released(&history, &plan, &unlabelled, maintenance),
+        several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
         plan: Arc::new(plan),
         last: history.pop(),
         missing,
@@ -145,6 +160,12 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
 /// Renders with the current values and makes the plan.
 pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over: bool) -> Result<Rendered, Failure> {
     let mut planned = planned(context, maintenance, take_over).await?;
+    if let Some(last) =
+        planned.last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed)
+    {
+        let superseded = context.services.cluster.supersede(last, Timestamp::now()).await;
+        superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
+    }
     let rendered = planned.facts();
     let unchanged = rendered.missing == 0
         && rendered.released.as_ref().is_some_and(|last| last.deployed && last.digest == rendered.digest);
@@ -293,7 +314,8 @@ async fn apply_planned(
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, token).await?;
+    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, &planned.restoring_rules, token)
+        .await?;
     if planned.resumes
         && let Err(error) = context.services.cluster.delete_suspended_release(&context.instance.id).await
     {
@@ -335,6 +357,14 @@ async fn roll_back_to(
         }
     };
     let previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
+    // A requested rollback is refused in maintenance. One that holds is reapplied with the label of the last render.
+    let maintenance = context.instance.data().planned.as_ref().is_some_and(|planned| {
+        planned.maintenance
+            && planned
+                .released
+                .as_ref()
+                .is_some_and(|it| it.revision == revision && it.holds_against(&planned.plan.digest))
+    });
     let input = PlanInput {
         application: &context.instance.id,
         package: &target.package.0,
@@ -342,11 +372,12 @@ async fn roll_back_to(
         rendered: target.rendered(),
         definitions: Vec::new(),
         previous: &previous,
-        maintenance: false,
+        maintenance,
         skip_hooks: false,
     };
     // The record is a Secret that others may have written: what it asks for is granted, or it is not applied.
     let plan = Arc::new(plan(context, &grant, input).await?);
+    Box::pin(super::approval::check(context, &plan, &[])).await?;
     let revision = NewRevision {
         plan: &plan,
         action: history::Action::Rollback,
@@ -364,7 +395,8 @@ async fn roll_back_to(
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    deploy(context, &plan, revision, Record::identity_of(history).as_ref(), decisions, token).await
+    let rules = maintenance::restoring_rules(history, &plan, maintenance);
+    deploy(context, &plan, revision, Record::identity_of(history).as_ref(), decisions, &rules, token).await
 }
 
 /// Applies a plan as a new revision.
@@ -374,9 +406,11 @@ async fn deploy(
     revision: NewRevision<'_>,
     identity: Option<&ReleaseIdentity>,
     decisions: Decisions<'_>,
+    restoring_rules: &[conflict::Rule],
     token: &CancellationToken,
 ) -> Result<(), Stopped> {
-    let rules = conflict::read(decisions.field_conflicts)?;
+    let mut rules = conflict::read(decisions.field_conflicts)?;
+    rules.extend_from_slice(restoring_rules);
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
     let redactor = &context.instance.redactor;
@@ -479,8 +513,8 @@ fn readiness_of(object: &Value) -> Readiness {
 }
 
 /// The objects of an inventory that do not go by themselves.
-fn lasting(inventory: Vec<InventoryItem>) -> Arc<[ObjectRef]> {
-    inventory.into_iter().filter(|item| !item.transient).map(|item| item.target).collect()
+fn lasting(inventory: Vec<InventoryItem>) -> Arc<[InventoryItem]> {
+    inventory.into_iter().filter(|item| !item.transient).collect()
 }
 
 /// How many objects of the release are not in the cluster. A certificate that is due for renewal counts as one.
@@ -494,13 +528,16 @@ pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
             lasting(record.map(|record| record.inventory()).unwrap_or_default())
         }
     };
-    let missing = cluster.missing(&context.instance.id, &targets).await.map_err(cluster_failure)?;
+    let missing = cluster.missing_items(&context.instance.id, &targets).await.map_err(cluster_failure)?;
     let is_due = context.instance.data().next_renewal.is_some_and(|due| due <= context.instance.now());
     Ok(u32::try_from(missing.len() + usize::from(is_due)).unwrap_or(u32::MAX))
 }
 
 /// Deletes the objects of the release and waits until they are observed gone.
 pub(super) async fn uninstall(context: &Arc<Context>, skip_hooks: bool, token: &CancellationToken) -> Answer {
+    if terminating::applies(context).await {
+        return answer(Box::pin(terminating::uninstall(context, token)).await.map_err(Stopped::from));
+    }
     answer(uninstall_release(context, skip_hooks, token).await)
 }
 
@@ -534,6 +571,15 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
 
 /// Deletes the orphans that the values of the package list.
 pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
+    // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
+    let list_is_unknown = {
+        let data = context.instance.data();
+        data.valid_values().is_none() && (data.wanted.is_null() || data.wanted.get("orphanResources").is_some())
+    };
+    if list_is_unknown {
+        tracing::warn!(application = %context.instance.id, "orphan resources are not deleted: the settings are invalid or missing");
+        return Ok(());
+    }
     let (document, _) = context.instance.documents();
     let kinds = match values::orphan_kinds(&document) {
         Ok(kinds) => kinds,
@@ -544,7 +590,7 @@ pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
             return Ok(());
         }
     };
-    if kinds.is_empty() {
+    if kinds.is_empty() || terminating::applies(context).await {
         return Ok(());
     }
     // A version without a group means every group that serves the kind at that version.

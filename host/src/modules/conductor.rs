@@ -19,6 +19,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::purge::purge;
 use super::{Modules, Running, configs};
 use crate::driver::instance::{Bundles, Grants};
 use crate::driver::{self, Handle, Instance, LoopClock, Services, cluster_failure};
@@ -172,6 +173,7 @@ impl<'a> Conductor<'a> {
         let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
         let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
+        instance.approval.policy = driver::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;
         instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
@@ -341,10 +343,4 @@ async fn discover(services: Arc<Services>, namespace: String) -> Result<Vec<Stri
     names
         .extend(services.cluster.modules().await?.into_iter().filter(|it| it.namespace == namespace).map(|it| it.name));
     Ok(Vec::from_iter(names))
-}
-
-async fn purge(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
-    let name = instance.id.name().to_owned();
-    driver::purge_module(Arc::clone(&services), instance).await?;
-    services.cluster.delete_module(&name).await.map_err(cluster_failure)
 }

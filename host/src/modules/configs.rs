@@ -66,6 +66,7 @@ pub(super) async fn follow(
     objects.changed().await;
     let mut judged: BTreeMap<String, Judged> = BTreeMap::new();
     let (mut wishes, mut again) = (BTreeMap::new(), BTreeSet::new());
+    let mut purge_requests = Vec::new();
     let mut retries = tokio::time::interval(PAUSE);
     loop {
         let (mut changed, mut unreported) = (Vec::new(), Vec::new());
@@ -87,7 +88,11 @@ pub(super) async fn follow(
                 changed.push((*id, wish));
             }
         }
-        if !changed.is_empty() && changes.send(changed).await.is_err() {
+        // A module that is being purged has no wish, but any input makes the scheduler retry the purge.
+        let unknown = objects.by_name.values().filter(|it| modules.graph.id(&it.name).is_none());
+        let requests: Vec<String> = unknown.map(|it| it.desired.retry.clone()).filter(|it| !it.is_empty()).collect();
+        let retries_purge = std::mem::replace(&mut purge_requests, requests) != purge_requests;
+        if (retries_purge || !changed.is_empty()) && changes.send(changed).await.is_err() {
             return;
         }
         for name in unreported {

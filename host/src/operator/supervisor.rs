@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::Shared;
 use super::fleet::Sighting;
 use crate::driver::instance::Grants;
+use crate::driver::settings_from::SpecObserver;
 use crate::driver::{self, Handle, Instance};
 
 /// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
@@ -97,7 +98,9 @@ impl Supervisor {
         let cluster = &self.shared.services.cluster;
         match cluster.application(id).await? {
             Some(seen) if seen.has_finalizer() => Ok(Some(seen)),
-            Some(seen) if !seen.desired.deleting => cluster.ensure_finalizer(id).await.map(|_| Some(seen)),
+            Some(seen) if !seen.desired.deleting => {
+                cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await.map(|_| Some(seen))
+            }
             // It only waits for the finalizers of others.
             _ => Ok(None),
         }
@@ -116,6 +119,7 @@ impl Supervisor {
         let spec = &seen.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
+        instance.approval.policy = driver::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.uid = Some(seen.uid.clone());
         instance.absent_modules = self.absent_modules.clone();
         instance.intervals = self.shared.config.intervals;
@@ -143,12 +147,17 @@ impl Supervisor {
         let mut paused = self.shared.modules().map_or_else(|| watch::channel(None).1, |modules| modules.paused());
         let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
         handle.send(pause(&mut paused)).await;
-        handle.send(Event::Observed(known.desired.clone())).await;
+        let mut observer = SpecObserver::new(handle.clone());
+        observer.observe(&known).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
             tokio::select! {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
+                () = observer.changed() => {
+                    observer.refresh().await;
+                    continue;
+                }
                 Ok(()) = paused.changed() => {
                     handle.send(pause(&mut paused)).await;
                     continue;
@@ -184,7 +193,7 @@ impl Supervisor {
                 return;
             }
             if seen.desired != known.desired {
-                handle.send(Event::Observed(seen.desired.clone())).await;
+                observer.observe(&seen).await;
             }
             known = Arc::unwrap_or_clone(seen);
         }

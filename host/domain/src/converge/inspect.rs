@@ -79,6 +79,7 @@ impl Scheduler {
             } else {
                 None
             };
+            let by = by.or_else(|| self.postponed_dependant(id));
             if std::mem::replace(&mut self.modules[id.0].held_up_by, by) != by {
                 self.tell(id, Event::HeldUp(by.map(|it| self.graph.name(it).to_owned())));
             }

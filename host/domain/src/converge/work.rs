@@ -107,6 +107,7 @@ impl Scheduler {
             }
             Task::ConvergeModules(reason, phase) => self.converge(reason, phase),
             Task::ModuleEnsureCRDs(_) => self.give_turn(queue, Order::EnsureCrds),
+            Task::ModuleDelete(id) if self.postponed_dependant(id).is_some() => self.postpone_removal(None),
             Task::ModuleDelete(id) => {
                 self.modules[id.0].installed = None;
                 self.give_turn(queue, Order::Delete);
@@ -182,6 +183,9 @@ impl Scheduler {
         let tasks = &mut self.queues[queue.0];
         let Some(task) = tasks.head().map(|head| head.task.clone()) else { return };
         match &outcome {
+            Err(failure) if task.is_removal() && failure.reason == crate::approval::APPROVAL_REQUIRED => {
+                self.postpone_removal(Some(failure.clone()))
+            }
             Err(failure) if !matches!(task, Task::ModuleEnsureCRDs(_)) => tasks.fail(failure.clone(), self.now),
             _ => drop(tasks.pop()),
         }
@@ -207,7 +211,12 @@ impl Scheduler {
                 self.add(queue, Position::After, self.global_hook_runs(Stage::OnStartup));
             }
             (Task::ModuleEnsureCRDs(id), _) => self.modules[id.0].ensured = true,
-            (Task::ModuleDelete(id), _) => self.modules[id.0].present = false,
+            (Task::ModuleDelete(id), _) => {
+                self.modules[id.0].present = false;
+                if std::mem::take(&mut self.modules[id.0].removal_postponed) {
+                    self.retry_postponed_removals();
+                }
+            }
             _ => {}
         }
         self.end(queue, Ok(()));

@@ -32,6 +32,7 @@ impl App {
 
     /// Starts whatever may start now.
     pub(super) fn pump(&mut self, now: Time, out: &mut Vec<Effect>) {
+        self.pump_postponed(now, out);
         // The lifecycle first: a hook that it waits for may have a run of its own waiting already, and would never be free.
         while self.pump_lifecycle(now, out) {}
         self.pump_hooks(now, out);
@@ -214,6 +215,13 @@ impl App {
     }
 
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
+        // Before anything else, because this is what waits for approval.
+        if at == DisableAt::Bindings && self.suspension.is_none() {
+            return Act::effect(Effect::PersistSuspension {
+                ticket: self.ticket(),
+                step: Some(DeletionStep::BeforeHooks),
+            });
+        }
         // From the first step on it is not ready, also if its requirements come back.
         self.facts.suspended = true;
         if let Some(act) = self.set_webhooks(false) {

@@ -129,6 +129,7 @@ impl App {
                     Task::Run { at: RunAt::Apply, applies, changed }
                 }
                 Needed::Restore(revision) => {
+                    self.facts.held = rendered.released.as_ref().map(|last| last.version.clone());
                     self.facts.applying();
                     Task::Run { at: RunAt::Restore(revision), applies, changed }
                 }
@@ -168,14 +169,16 @@ impl App {
     /// What has to be done about the release now that it is known what is rendered.
     fn needed(&self, rendered: &Rendered) -> Needed {
         let Some(last) = &rendered.released else { return Needed::Apply };
-        // Objects that are left alone are left alone after a rollback too; leaving maintenance does not undo it.
-        if self.maintenance() {
-            let done = last.deployed && (last.maintenance || last.set_aside.is_some());
-            return if done { Needed::Nothing } else { Needed::Apply };
+        if self.maintenance() && last.deployed && last.maintenance {
+            return Needed::Nothing;
         }
         if last.holds_against(&rendered.digest) {
-            // What is missing is brought back as it was, not as it would be rendered.
-            return if rendered.missing > 0 { Needed::Restore(last.revision) } else { Needed::Nothing };
+            // Neither a missing object nor a change of the maintenance label undoes a rollback.
+            let differs = rendered.missing > 0 || last.maintenance != self.maintenance();
+            return if differs { Needed::Restore(last.revision) } else { Needed::Nothing };
+        }
+        if self.maintenance() {
+            return Needed::Apply;
         }
         if !last.deployed || last.maintenance || last.digest != rendered.digest || rendered.missing > 0 {
             Needed::Apply
@@ -285,6 +288,9 @@ impl App {
     }
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
+        if self.postpone_suspension(task, &failure, now) {
+            return;
+        }
         // A package that cannot be had does not keep its application from being removed. A registry may come back, so
         // fetching is tried some times; what is wrong with a bundle stays wrong, unless it says itself when to try again.
         let attempts = self.lifecycle.head().map_or(0, |head| head.failures).saturating_add(1);
@@ -339,6 +345,12 @@ impl App {
         };
         self.become_task(restart);
         self.lifecycle.fail(failure, now);
+        if self.removing
+            && matches!(task, Task::Deploy { .. } | Task::Load { .. })
+            && let Some(head) = self.lifecycle.head_mut()
+        {
+            head.not_before = head.not_before.min(now.after(limits::REMOVAL_LOAD_PAUSE));
+        }
     }
 
     fn become_task(&mut self, task: Task) {

@@ -160,7 +160,9 @@ impl App {
                 return true;
             }
             (Progress::Prelude(_), _) => None,
-            (Progress::Working, None) => Some(Answer::Done),
+            (Progress::Working, None) => {
+                Some(self.facts.postponed_suspension.clone().map_or(Answer::Done, Answer::Failed))
+            }
             (Progress::Working, Some(Task::Enable(EnableAt::Synchronization))) => match turn.order {
                 Order::Watches => Some(Answer::Done),
                 _ => self.stuck_synchronization().map(Answer::Failed),
@@ -180,7 +182,11 @@ impl App {
         let busy = self.turns.withdrawing.is_some()
             || self.turns.withdraw_at.is_some()
             || matches!(running, Some(Task::Enable(EnableAt::Webhooks) | Task::Disable(_)));
-        if !busy && !self.unmet().is_empty() && self.turns.webhooks != Some(false) && self.is_present() {
+        // A removal that may have to wait for approval leaves them alone, unless something is failing.
+        let urgent = self.is_removal_explicit()
+            || self.facts.held_up_by.is_some()
+            || self.lifecycle.head().is_some_and(|head| head.failure.is_some());
+        if urgent && !busy && !self.unmet().is_empty() && self.turns.webhooks != Some(false) && self.is_present() {
             let ticket = self.ticket();
             (self.turns.withdrawing, self.turns.webhooks) = (Some(ticket), None);
             out.push(Effect::SetWebhooks { ticket, registered: false });

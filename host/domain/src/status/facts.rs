@@ -55,6 +55,8 @@ pub struct Facts {
     /// Another version was installed in place of an earlier one.
     pub(crate) updated: bool,
     pub(crate) suspended: bool,
+    /// Why a suspension that is due may not begin.
+    pub(crate) postponed_suspension: Option<Failure>,
     pub(crate) maintained: bool,
     pub(crate) failing_hooks: BTreeMap<String, Failing>,
     /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.

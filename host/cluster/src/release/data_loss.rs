@@ -1,0 +1,160 @@
+//! Finds the live PVCs, Namespaces and CRDs that a plan would delete, directly or through the garbage collector.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::release::Plan;
+use barbless_domain::release::data_loss::{
+    Candidate, candidates, claim_ordinal, deletes_claims, holds_data, lost_ordinals, may_own_claims,
+};
+use serde_json::Value;
+
+use super::{is_immutable, owner_before_deletion};
+use crate::application::MANAGER;
+use crate::request::{Target, metadata};
+use crate::{Cluster, Error, harmless};
+
+/// How many levels of owner references are followed from a PVC.
+const OWNER_DEPTH: usize = 4;
+
+/// What may take PVCs of one namespace along.
+#[derive(Default)]
+struct ClaimOwners {
+    deleted: Vec<Value>,
+    /// StatefulSets with the ordinals that they lose.
+    scaled: Vec<(Value, std::ops::Range<u64>)>,
+}
+
+fn identify(live: &Value) -> Option<(ObjectRef, String)> {
+    Some((ObjectRef::of(live).ok()?, metadata(live, "uid").unwrap_or_default().to_owned()))
+}
+
+impl Cluster {
+    /// The objects with data that a plan would delete, with their UIDs. Those in `also` count whatever their kind. Nothing is
+    /// written.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn endangered_by(&self, plan: &Plan, also: &[&ObjectRef]) -> Result<BTreeMap<ObjectRef, String>, Error> {
+        let mut found = BTreeMap::new();
+        let mut owners: BTreeMap<&str, ClaimOwners> = BTreeMap::new();
+        for candidate in candidates(plan) {
+            let target = candidate.target;
+            let counts = holds_data(&target.gvk) || also.contains(&target);
+            let owns = may_own_claims(&target.gvk);
+            if (counts || owns)
+                && let Some(live) = self.live_if_deleted(plan, &candidate).await?
+            {
+                found.extend(identify(&live).filter(|_| counts));
+                if owns {
+                    owners.entry(&target.namespace).or_default().deleted.push(live);
+                }
+            }
+        }
+        for set in plan.objects().filter(|it| deletes_claims(&it.object, "whenScaled")) {
+            let Some(live) = self.get_any_version(&set.target).await? else { continue };
+            for lost in lost_ordinals(&live, &set.object, MANAGER).into_iter().filter(|it| !it.is_empty()) {
+                owners.entry(&set.target.namespace).or_default().scaled.push((live.clone(), lost));
+            }
+        }
+        for (namespace, owners) in owners {
+            found.extend(self.claims_of(namespace, &owners).await?.iter().filter_map(identify));
+        }
+        Ok(found)
+    }
+
+    async fn get_any_version(&self, object: &ObjectRef) -> Result<Option<Value>, Error> {
+        let resource = match self.resolve_any(&object.gvk).await {
+            Err(Error::KindNotServed { .. }) if !holds_data(&object.gvk) => return Ok(None),
+            resolved => resolved?,
+        };
+        let at = Target { resource: &resource, object };
+        if at.misplaced().is_some() { Ok(None) } else { self.get_in(&at).await }
+    }
+
+    async fn live_if_deleted(&self, plan: &Plan, candidate: &Candidate<'_>) -> Result<Option<Value>, Error> {
+        let target = candidate.target;
+        let is_foreign =
+            |live: &Value| candidate.dropped && owner_before_deletion(&plan.application, target, live).is_some();
+        let live = self.get_any_version(target).await?.filter(|live| !candidate.is_exempt(live) && !is_foreign(live));
+        let Some(wanted) = candidate.unless_applicable.filter(|_| live.is_some()) else { return Ok(live) };
+        let resource = match self.resolve(&target.gvk).await {
+            // The release brings this version, so the change cannot be tried yet.
+            Err(Error::KindNotServed { .. }) => return Ok(live),
+            resolved => resolved?,
+        };
+        let at = Target { resource: &resource, object: target };
+        match Self::new(harmless(self.client().clone())).apply_in(&at, None, MANAGER, true, wanted).await {
+            Ok(_) => Ok(None),
+            Err(error) if is_immutable(&error) => Ok(live),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The PVCs that go with these owners. If PVCs may not be listed, the StatefulSets that delete theirs stand in for them.
+    async fn claims_of(&self, namespace: &str, owners: &ClaimOwners) -> Result<Vec<Value>, Error> {
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned() };
+        let (resource, scope) = (self.resolve(&gvk).await?, Some(namespace).filter(|it| !it.is_empty()));
+        let deleted = owners.deleted.iter().filter(|it| deletes_claims(it, "whenDeleted")).map(|it| (it, 0..u64::MAX));
+        let sets: Vec<_> = deleted.chain(owners.scaled.iter().map(|(it, lost)| (it, lost.clone()))).collect();
+        let mut listed = self.list_in(&resource, scope, "", true).await;
+        if let Some(host) = &self.host
+            && listed.as_ref().is_err_and(|error| error.code() == Some(403))
+        {
+            listed = host.list_in(&resource, scope, "", true).await;
+        }
+        let claims = match listed {
+            Err(error) if error.code() == Some(403) => return Ok(sets.into_iter().map(|(it, _)| it.clone()).collect()),
+            listed => listed?,
+        };
+        let uids: BTreeSet<&str> = owners.deleted.iter().filter_map(|it| metadata(it, "uid")).collect();
+        let (mut found, mut known) = (Vec::new(), BTreeMap::new());
+        for claim in claims {
+            let name = metadata(&claim, "name").unwrap_or_default();
+            // By name too: the controller may not have set the owner reference yet.
+            let of_set = sets.iter().any(|(set, lost)| claim_ordinal(set, name).is_some_and(|it| lost.contains(&it)));
+            if metadata(&claim, "deletionTimestamp").is_none()
+                && (of_set || self.descends_from(&claim, &uids, &mut known).await?)
+            {
+                found.push(claim);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Whether one of `uids` owns a PVC, directly or not. `known` caches the owner references of the owners in between.
+    async fn descends_from(
+        &self,
+        claim: &Value,
+        uids: &BTreeSet<&str>,
+        known: &mut BTreeMap<ObjectRef, Vec<Value>>,
+    ) -> Result<bool, Error> {
+        let references = |it: &Value| it["metadata"]["ownerReferences"].as_array().cloned().unwrap_or_default();
+        let namespace = metadata(claim, "namespace").unwrap_or_default();
+        let (mut level, mut visited) = (references(claim), BTreeSet::new());
+        for _ in 0..OWNER_DEPTH {
+            for reference in std::mem::take(&mut level) {
+                let [uid, api_version, kind, name] =
+                    ["uid", "apiVersion", "kind", "name"].map(|it| reference[it].as_str().unwrap_or_default());
+                if uids.contains(uid) {
+                    return Ok(true);
+                }
+                let Some(gvk) = Gvk::parse(api_version, kind).ok().filter(may_own_claims) else { continue };
+                let owner = ObjectRef { gvk, namespace: namespace.to_owned(), name: name.to_owned() };
+                if !visited.insert(owner.clone()) {
+                    continue;
+                }
+                if !known.contains_key(&owner) {
+                    let live = match self.get_any_version(&owner).await {
+                        // Most likely the owner of somebody else's PVC.
+                        Err(error) if error.code() == Some(403) => None,
+                        live => live?,
+                    };
+                    known.insert(owner.clone(), references(&live.unwrap_or_default()));
+                }
+                level.extend_from_slice(&known[&owner]);
+            }
+        }
+        Ok(false)
+    }
+}

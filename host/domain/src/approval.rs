@@ -1,0 +1,105 @@
+//! Approval of deletions that destroy data.
+//!
+//! A request has an ID that is derived from the operation, the generation of the `Application` or `Module`, and the UIDs of
+//! the objects. A user approves by writing the ID into [`APPROVE_DELETION`]. The operator then appends one token per object,
+//! so that the approval still covers the remaining objects if the operation is interrupted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sha2::{Digest as _, Sha256};
+
+use crate::event::Failure;
+use crate::identity::{ApplicationId, ObjectRef};
+
+#[cfg(test)]
+mod tests;
+
+/// Annotation with the ID of the approved deletion.
+pub const APPROVE_DELETION: &str = "packages.deckhouse.io/approve-deletion";
+/// Reason of an operation that waits for approval.
+pub const APPROVAL_REQUIRED: &str = "ApprovalRequired";
+/// Reason of a removal that waits because it is not known what it would delete.
+pub const DELETION_CHECK_FAILED: &str = "DeletionCheckFailed";
+
+const MESSAGE_PREFIX: &str = "deletion ";
+/// Room for object names in a message, which has to fit into a condition.
+const LISTED_BYTES: usize = crate::limits::STATUS_MESSAGE_BYTES * 3 / 4;
+
+/// A deletion that needs approval.
+#[derive(Debug, Clone)]
+pub struct DeletionRequest {
+    operation: &'static str,
+    tokens: BTreeMap<ObjectRef, String>,
+}
+
+impl DeletionRequest {
+    /// `operation` is a noun such as "upgrade"; `objects` have their UIDs.
+    #[must_use]
+    pub fn new(operation: &'static str, generation: i64, objects: BTreeMap<ObjectRef, String>) -> Self {
+        let tokens = objects.into_iter().map(|(it, uid)| (it, hash(&format!("{operation}/{generation}/{uid}"))));
+        Self { operation, tokens: tokens.collect() }
+    }
+
+    fn token_list(&self) -> String {
+        Vec::from_iter(self.tokens.values().map(String::as_str)).join(",")
+    }
+
+    /// What the annotation has to be while the operation runs; nothing if it does not approve this request.
+    #[must_use]
+    pub fn accept(&self, annotation: &str) -> Option<String> {
+        let Some((_, accepted)) = annotation.split_once(':') else {
+            let tokens = self.token_list();
+            return (annotation == hash(&tokens)).then(|| format!("{annotation}:{tokens}"));
+        };
+        let accepted: BTreeSet<&str> = accepted.split(',').collect();
+        self.tokens.values().all(|token| accepted.contains(token.as_str())).then(|| annotation.to_owned())
+    }
+
+    /// The operation and the objects, as a sentence.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        // Cluster-scoped objects first: they destroy the most, and the list may be cut.
+        let mut objects = Vec::from_iter(self.tokens.keys());
+        objects.sort_by_key(|it| !it.namespace.is_empty());
+        let mut text = format!("the {} would delete ", self.operation);
+        for (index, object) in objects.iter().enumerate() {
+            if text.len() > LISTED_BYTES {
+                return format!("{text} and {} more", objects.len() - index);
+            }
+            text += &format!("{}{object}", if index == 0 { "" } else { ", " });
+        }
+        text
+    }
+
+    /// The failure with which the operation waits.
+    #[must_use]
+    pub fn failure(&self, application: &ApplicationId) -> Failure {
+        let id = hash(&self.token_list());
+        let scope = match application.namespace() {
+            _ if application.is_module() => "module/".to_owned(),
+            "module" => "module.".to_owned(),
+            namespace => format!("{namespace}/"),
+        };
+        let name = application.name();
+        Failure::new(APPROVAL_REQUIRED, format!("{MESSAGE_PREFIX}{id} needs approval: {}", self.describe())).hint(
+            format!("undo the change that caused this, or confirm with `barbless approve {scope}{name} --id {id}`"),
+        )
+    }
+}
+
+/// The ID in the message of [`DeletionRequest::failure`].
+#[must_use]
+pub fn requested_id(message: &str) -> Option<&str> {
+    let (id, _) = message.strip_prefix(MESSAGE_PREFIX)?.split_once(' ')?;
+    id.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some(id)
+}
+
+/// The ID in a value of [`APPROVE_DELETION`].
+#[must_use]
+pub fn approved_id(annotation: &str) -> &str {
+    annotation.split_once(':').map_or(annotation, |(id, _)| id)
+}
+
+fn hash(text: &str) -> String {
+    Sha256::digest(text).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}

@@ -1,0 +1,78 @@
+//! A suspension, or the removal of a module, that waits for approval.
+//!
+//! Its first effect is [`Effect::PersistSuspension`], which fails if approval is missing. Nothing has been done by then, so
+//! the task leaves the queue: the application can be updated or resumed as if the suspension had never been due.
+
+use std::time::Duration;
+
+use super::App;
+use super::task::{DisableAt, Task};
+use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED};
+use crate::converge::SWITCHED_OFF;
+use crate::effect::{Cause, Effect, Signal};
+use crate::event::Failure;
+use crate::queue::Time;
+
+/// How often a waiting suspension checks what it would delete.
+const RECHECK: Duration = Duration::from_secs(60);
+
+impl App {
+    /// Whether somebody asked for the removal by name: the `Application` is deleted, or the ModuleConfig disables the module.
+    #[must_use]
+    pub fn is_removal_explicit(&self) -> bool {
+        let mut refused = self.desired.iter().flat_map(|it| &it.refused);
+        let unreadable = refused.any(|it| it.failure.reason == "BadModuleConfig");
+        self.removing || (self.id.is_module() && self.unmet() == [SWITCHED_OFF] && !unreadable)
+    }
+
+    /// Whether a suspension is due and has not touched anything yet.
+    pub(crate) fn is_suspension_pending(&self) -> bool {
+        let queued = self.lifecycle.iter().any(|it| it.task == Task::Disable(DisableAt::Bindings));
+        self.suspension.is_none() && (queued || self.facts.postponed_suspension.is_some())
+    }
+
+    /// Why an operation waits before it deletes data.
+    pub(crate) fn awaited_approval(&self) -> Option<&Failure> {
+        let failure = self.lifecycle.head().filter(|head| !head.cancelled).and_then(|head| head.failure.as_ref());
+        failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(self.facts.postponed_suspension.as_ref())
+    }
+
+    /// Takes a suspension that may not begin out of the queue. False for any other failure.
+    pub(super) fn postpone_suspension(&mut self, task: &Task, failure: &Failure, now: Time) -> bool {
+        let wait = match failure.reason.as_str() {
+            _ if *task != Task::Disable(DisableAt::Bindings) || self.suspension.is_some() => return false,
+            APPROVAL_REQUIRED => RECHECK.min(self.intervals.lifecycle.cap),
+            DELETION_CHECK_FAILED => self.intervals.lifecycle.first,
+            _ => {
+                // The check has passed, and the step may have been written.
+                self.facts.postponed_suspension = None;
+                return false;
+            }
+        };
+        self.lifecycle.pop();
+        self.facts.postponed_suspension = Some(failure.clone());
+        // The scheduler retries for a module.
+        if !self.id.is_module() {
+            self.recheck_at.get_or_insert(now.after(wait));
+        }
+        true
+    }
+
+    /// Retries a postponed suspension when that is due, and forgets one whose reason is gone.
+    pub(super) fn pump_postponed(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.facts.postponed_suspension.is_none() {
+            self.recheck_at = None;
+        } else if self.suspension.is_some() || self.removing || self.unmet().is_empty() {
+            (self.facts.postponed_suspension, self.recheck_at) = (None, None);
+            if self.suspension.is_none() {
+                self.lifecycle.retain_waiting(|task| !matches!(task, Task::Disable(_)));
+            }
+        } else if self.lifecycle.is_empty() && self.recheck_at.take_if(|at| *at <= now).is_some() {
+            if self.id.is_module() {
+                out.push(Effect::Signal(Signal::TurnWanted(Cause::RetryRequested)));
+            } else {
+                self.suspend(now, out);
+            }
+        }
+    }
+}
