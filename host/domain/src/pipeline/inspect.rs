@@ -112,6 +112,7 @@ impl App {
     pub fn scheduling(&self) -> &'static str {
         match self.unmet.as_deref() {
             _ if self.removing => "Removing",
+            _ if self.frozen().is_some() && self.missing_settings().is_some() => "SettingsUnknown",
             _ if self.frozen().is_some() => REQUIREMENTS_UNKNOWN,
             _ if self.id.is_global() && self.loaded.is_some() => "Scheduled",
             Some([]) if self.loaded.is_some() => "Scheduled",
