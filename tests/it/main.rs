@@ -9,7 +9,6 @@ mod charts;
 mod cli;
 mod compat;
 mod deckhouse;
-mod deletions;
 mod fixtures;
 mod health;
 mod hooks;

@@ -9,6 +9,8 @@
 //! the API: requests are delayed, refused and cut off, and answers are lost. What a test asks for itself comes through. At the end of a test every write that was not
 //! heard of must have been made once.
 
+#[path = "deletions.rs"]
+pub(crate) mod deletions;
 #[path = "envtest.rs"]
 pub(crate) mod envtest;
 
@@ -82,8 +84,8 @@ impl Target {
     pub(crate) fn router(&self) -> axum::Router {
         match &self.front {
             Front::Dev(devcluster) => {
-                let log = std::env::var_os(crate::deletions::LOG).map(Into::into);
-                crate::deletions::record(devcluster.router(), self.scenario.name.clone(), log)
+                let log = std::env::var_os(deletions::LOG).map(Into::into);
+                deletions::record(devcluster.router(), self.scenario.name.clone(), log)
             }
             Front::Real(relay) => relay.router(),
         }

@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
 
-use crate::deletions;
-use crate::target::{FAULTS, SECOND_PASS, TARGET, envtest, made_twice, scenarios, seed};
+use crate::target::{FAULTS, SECOND_PASS, TARGET, deletions, envtest, made_twice, scenarios, seed};
 
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[

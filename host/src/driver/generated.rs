@@ -51,6 +51,7 @@ pub(super) async fn load(
         }
     }
     if !state.values.is_empty() {
+        context.instance.redactor.add_texts(state.values.secrets());
         let requests = rendering::rotation_requests(&annotations(context).await?);
         for item in requests.difference(&identity.rotations) {
             let (secret, key) = rendering::rotation_target(item);

@@ -71,9 +71,10 @@ impl ReleaseRenderer<'_> {
             };
         }
         let upgrade = self.render(&documents, &next, state).await??;
-        let Some(replaced) = replaced.filter(|_| upgrade.digest() != deployed.output.as_ref()) else {
-            return Ok(upgrade);
-        };
+        if upgrade.digest() == deployed.output.as_ref() {
+            return Ok(Manifests { context: Some(deployed), ..upgrade });
+        }
+        let Some(replaced) = replaced else { return Ok(upgrade) };
         // The output may differ only because it is an upgrade. Then the values before the change give that output too.
         let mut same_values = state.clone();
         same_values.values = upgrade.generated.clone();

@@ -24,7 +24,7 @@ fn looking(template: &str) -> PackageSource {
 async fn o35_what_is_only_rendered_when_it_is_missing_goes_with_the_next_upgrade() {
     let world = World::new().await;
     let template = "{{ if not (lookup \"v1\" \"ConfigMap\" .Release.Namespace \"a\") }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  \
-        name: a\n{{ else }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b\n{{ end }}";
+        name: a\n{{ else }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b\ndata: {again: '{{ .Values.again }}'}\n{{ end }}";
     let app = world.install("looks", looking(template), nothing()).await;
     app.ready().await;
     assert!(app.object("v1", "ConfigMap", "a").await.is_some());

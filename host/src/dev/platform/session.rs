@@ -242,6 +242,10 @@ impl<'a> Session<'a> {
 
 /// What the operator keeps for itself, what it never deletes, and what each namespace gets.
 fn stays(object: &ObjectRef) -> bool {
+    // A disabled module keeps its generated values.
+    if object.name.starts_with("sh.helm.release.v1.") && object.name.ends_with(".suspended") {
+        return true;
+    }
     object.namespace == NAMESPACE
         || matches!(
             (object.gvk.kind.as_str(), object.name.as_str()),
