@@ -37,6 +37,8 @@ rules:
     resources: [packagerepositories/status, applicationpackages/status, applicationpackageversions/status]
     verbs: [update]
   {{- end }}
+  # Whether an Application is deleted together with its namespace.
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
   # Whether a pending PVC waits for its first consumer.
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}

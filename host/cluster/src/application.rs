@@ -275,6 +275,24 @@ impl Cluster {
         })
     }
 
+    /// The same connection, which writes status, finalizers and requests only to the Application with this UID. Another
+    /// Application of the same name counts as absent.
+    #[must_use]
+    pub fn with_application_uid(&self, uid: &str) -> Self {
+        Self { application_uid: Some(uid.into()), ..self.clone() }
+    }
+
+    /// Whether the namespace of an Application is being deleted. It is read without impersonation.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn is_namespace_terminating(&self, id: &ApplicationId) -> Result<bool, Error> {
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
+        let target = ObjectRef { gvk, namespace: String::new(), name: id.namespace().to_owned() };
+        let namespace = self.host.as_deref().unwrap_or(self).get(&target).await?;
+        Ok(namespace.is_some_and(|it| metadata(&it, "deletionTimestamp").is_some()))
+    }
+
     /// Reads an Application.
     ///
     /// # Errors
@@ -489,6 +507,9 @@ impl Cluster {
         let mut in_doubt = false;
         for _ in 0..CONFLICT_RETRIES {
             let Some(live) = self.get_in(&at).await? else { return Ok(None) };
+            if self.application_uid.as_deref().is_some_and(|uid| metadata(&live, "uid") != Some(uid)) {
+                return Ok(None);
+            }
             let written = match make(&live)? {
                 // An attempt that was not answered may have done it.
                 None => return Ok(Some(in_doubt)),

@@ -164,6 +164,34 @@ impl Cluster {
         Ok(references.iter().filter(|reference| missing.contains(reference)).cloned().collect())
     }
 
+    /// As [`Self::missing`], but an object with `werf.io/ownership: anyone` needs no label: somebody else may have created it.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn missing_items(
+        &self,
+        application: &ApplicationId,
+        items: &[InventoryItem],
+    ) -> Result<Vec<ObjectRef>, Error> {
+        let targets: Vec<ObjectRef> = items.iter().map(|item| item.target.clone()).collect();
+        let shared: BTreeSet<&ObjectRef> = items.iter().filter(|item| item.shared).map(|item| &item.target).collect();
+        let mut missing = Vec::new();
+        for target in self.missing(application, &targets).await? {
+            if !shared.contains(&target) || !self.exists_in_any_version(&target).await? {
+                missing.push(target);
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn exists_in_any_version(&self, object: &ObjectRef) -> Result<bool, Error> {
+        match self.resolve_any(&object.gvk).await {
+            Ok(resource) => Ok(self.get_in(&Target { resource: &resource, object }).await?.is_some()),
+            Err(Error::KindNotServed { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
     /// The names of the objects of a kind that have labels; none if it is not served.
     async fn names_of(&self, gvk: &Gvk, namespace: Option<&str>, labels: &str) -> Result<BTreeSet<String>, Error> {
         let mut resolved = self.resolve_any(gvk).await;

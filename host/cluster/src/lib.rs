@@ -71,6 +71,8 @@ pub struct Cluster {
     inner: Arc<Inner>,
     /// The connection of the host itself, if this one impersonates.
     host: Option<Arc<Self>>,
+    /// See [`Self::with_application_uid`].
+    application_uid: Option<Arc<str>>,
     /// See [`Self::with_verified_hooks`].
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
 }
@@ -97,6 +99,7 @@ impl Cluster {
     pub(crate) fn with_patience(client: kube::Client, patience: watch::Patience) -> Self {
         Self {
             host: None,
+            application_uid: None,
             verified_hooks: None,
             inner: Arc::new(Inner {
                 client: steady::steady(&client),

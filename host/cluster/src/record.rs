@@ -225,6 +225,13 @@ impl Record {
         }
     }
 
+    /// Drops objects from the manifest of a revision that this process has begun.
+    pub(crate) fn retain_objects(&mut self, keep: impl Fn(&ObjectRef) -> bool) {
+        self.objects.retain(|it| keep(&it.target));
+        let manifest = codec::document(self).remove_entry("manifest");
+        self.document.extend(manifest);
+    }
+
     fn hook_mut(&mut self, hook: &ObjectRef) -> Option<&mut RecordedHook> {
         self.hooks.iter_mut().find(|it| it.hook.target == *hook)
     }
@@ -651,8 +658,11 @@ impl Cluster {
         self.supersede(record, now).await
     }
 
-    /// Marks what was deployed before a revision as superseded.
-    async fn supersede(&self, record: &Record, now: Timestamp) -> Result<(), RecordError> {
+    /// Marks the deployed revisions before this one as superseded.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn supersede(&self, record: &Record, now: Timestamp) -> Result<(), RecordError> {
         let labels = format!("{},status=deployed", store::ours(&record.application));
         for old in self.stored_releases(&record.application, &labels).await? {
             if old.revision < record.revision

@@ -184,8 +184,14 @@ pub const APPLIES_PER_RUN: u32 = 2;
 /// back-off: a hook that changes values each time it runs must not keep the host busy for ever.
 pub const VALUES_LOOP: u32 = 10;
 /// Attempts to get the package of an application that is being deleted, before it is removed without its delete hooks
-/// and orphans. With the usual back-off that is a quarter of an hour, in which a registry may come back.
+/// and orphans.
 pub const REMOVAL_LOAD_ATTEMPTS: u32 = 6;
+/// Longest pause between those attempts, whatever the back-off or the registry asks for.
+pub const REMOVAL_LOAD_PAUSE: Duration = Duration::from_secs(30);
+/// Attempts of a delete hook in a terminating namespace, before the deletion continues without it.
+pub const TERMINATING_HOOK_ATTEMPTS: u32 = 3;
+/// Objects of one cluster-wide binding whose failed filter is retried. Others are filtered again when they change.
+pub const FILTER_RETRY_OBJECTS: usize = 64;
 /// How long hooks have to leave the values alone before [`VALUES_LOOP`] is counted anew: who changes them now and then is
 /// no loop.
 pub const VALUES_QUIET: Duration = Duration::from_secs(10 * 60);

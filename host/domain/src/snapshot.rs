@@ -139,6 +139,19 @@ impl SnapshotStore {
         change
     }
 
+    /// The entry for an object whose filter failed, so that it does not look deleted: its last good one. An object of the
+    /// first list gets a null projection, because the hook may know it from an earlier process. A new object gets none.
+    #[must_use]
+    pub fn fallback(&self, object: &Value, keep_full_object: bool) -> Option<Projected> {
+        let key = key_of(object);
+        let projection = match self.items.get(&key) {
+            Some(known) => Value::clone(&known.projection),
+            None if matches!(self.state, State::Waiting) => Value::Null,
+            None => return None,
+        };
+        Some(Projected { namespace: key.0, name: key.1, projection, object: keep_full_object.then(|| object.clone()) })
+    }
+
     /// An object is gone; filters are not asked.
     pub fn remove(&mut self, namespace: &str, name: &str) -> Option<Change> {
         let key = (namespace.to_owned(), name.to_owned());

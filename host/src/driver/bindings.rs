@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
+use super::filter_retries::FilterRetries;
 use super::instance::LoadedPackage;
 use super::selection::{Selection, Sharing};
 
@@ -223,6 +224,8 @@ impl Watched {
         let mut pause = FILTER_PAUSE_FIRST;
         let mut interruption = Interruption::default();
         let mut broken = false;
+        let mut retries = FilterRetries::default();
+        let mut is_listing = false;
         let mut events = selection.observe(&self.context, Sharing::Shared);
         loop {
             let is_open = *opened.borrow_and_update();
@@ -232,6 +235,10 @@ impl Watched {
             let quiet = interruption.quiet_at();
             let event = tokio::select! {
                 event = events.next() => event,
+                Some(object) = retries.due(), if !is_listing => {
+                    held.extend(self.put(&object, &mut retries).await.unwrap_or_default());
+                    continue;
+                }
                 changed = opened.changed(), if !is_open => match changed {
                     Ok(()) => continue,
                     Err(_) => return,
@@ -262,7 +269,8 @@ impl Watched {
             let synced = matches!(event, Observation::ListEnds);
             // The beginning of a list is no news: an attempt at one fails after it.
             let news = !matches!(event, Observation::ListBegins | Observation::Listed(_));
-            match self.take(event, &mut list).await {
+            is_listing = !news;
+            match self.take(event, &mut list, &mut retries).await {
                 Ok(changes) => held.extend(changes),
                 Err(FilterFailed) => {
                     broken = true;
@@ -315,28 +323,29 @@ impl Watched {
         data.snapshots.get_mut(&self.hook)?.get_mut(&self.binding.name).map(act)
     }
 
-    async fn take(&self, event: Observation, list: &mut Vec<Projected>) -> Result<Vec<Change>, FilterFailed> {
+    async fn take(
+        &self,
+        event: Observation,
+        list: &mut Vec<Projected>,
+        retries: &mut FilterRetries,
+    ) -> Result<Vec<Change>, FilterFailed> {
         Ok(match event {
             Observation::ListBegins => {
                 list.clear();
+                *retries = FilterRetries::default();
                 Vec::new()
             }
-            Observation::Listed(object) => match self.project(&object).await {
-                Ok(one) => {
-                    list.push(one);
-                    Vec::new()
-                }
-                Err(reason) => return Err(self.filter_failed(&object, &reason)),
-            },
+            Observation::Listed(object) => {
+                list.extend(self.project(&object, retries).await?);
+                Vec::new()
+            }
             Observation::ListEnds => {
                 let list = std::mem::take(list);
                 self.with_store(|store| store.replace(list)).unwrap_or_default()
             }
-            Observation::Applied(object) => match self.project(&object).await {
-                Ok(one) => self.with_store(|store| store.put(one)).flatten().into_iter().collect(),
-                Err(reason) => return Err(self.filter_failed(&object, &reason)),
-            },
+            Observation::Applied(object) => self.put(&object, retries).await?,
             Observation::Deleted(object) => {
+                retries.forget(&object);
                 let (namespace, name) = snapshot::key_of(&object);
                 self.with_store(|store| store.remove(&namespace, &name)).flatten().into_iter().collect()
             }
@@ -355,9 +364,36 @@ impl Watched {
         FilterFailed
     }
 
-    async fn project(&self, object: &Value) -> Result<Projected, String> {
-        project(&self.context, &self.package, &self.hook, &self.binding, object).await
+    async fn put(&self, object: &Value, retries: &mut FilterRetries) -> Result<Vec<Change>, FilterFailed> {
+        let entry = self.project(object, retries).await?;
+        Ok(entry.and_then(|entry| self.with_store(|store| store.put(entry))?).into_iter().collect())
     }
+
+    /// The snapshot entry of an object, if it gets one.
+    async fn project(&self, object: &Value, retries: &mut FilterRetries) -> Result<Option<Projected>, FilterFailed> {
+        let Self { context, package, hook, binding, .. } = self;
+        match project(context, package, hook, binding, object).await {
+            Ok(entry) => {
+                retries.forget(object);
+                Ok(Some(entry))
+            }
+            Err(reason) if is_cluster_wide(context, binding, object) => {
+                if retries.failed(object) {
+                    let trouble = Trouble::of_filter(object, &reason);
+                    let message = format!("binding '{hook}/{}': {}", binding.name, trouble.text());
+                    super::report::warn(context, Failure::new("FilterFailed", message)).await;
+                }
+                Ok(self.with_store(|store| store.fallback(object, binding.keep_full_objects)).flatten())
+            }
+            Err(reason) => Err(self.filter_failed(object, &reason)),
+        }
+    }
+}
+
+/// Whether a binding can select the objects of several tenants, none of whom may stop it for the others.
+pub(super) fn is_cluster_wide(context: &Context, binding: &KubernetesBinding, object: &Value) -> bool {
+    let (namespace, _) = snapshot::key_of(object);
+    namespace.is_empty() || (context.instance.id.is_module() && binding.namespace_names.len() != 1)
 }
 
 /// What the snapshot of a binding keeps of an object.
@@ -368,11 +404,12 @@ pub(super) async fn project(
     binding: &KubernetesBinding,
     object: &Value,
 ) -> Result<Projected, String> {
+    let redacted = |message: String| crate::redaction::filter_error(object, &message);
     let projection = match (&binding.filter, snapshot::project(&binding.filter, object)) {
         (_, Some(projection)) => projection,
         (Projection::Jq(program), None) => {
             let projected = package.filters.project(&context.instance.jq, program, object).await;
-            projected.map_err(|error| format!("{} ({})", crate::report::chain(&error), error.hint()))?
+            projected.map_err(|error| format!("{} ({})", redacted(crate::report::chain(&error)), error.hint()))?
         }
         (Projection::Component | Projection::Whole | Projection::Fields(_), None) => {
             let component = package.components.get(hook).ok_or("the component is gone")?;
@@ -381,7 +418,7 @@ pub(super) async fn project(
                 .project(hook, &binding.name, object)
                 .await
                 .answer
-                .map_err(|error| crate::report::chain(&error))?
+                .map_err(|error| redacted(crate::report::chain(&error)))?
         }
     };
     let (namespace, name) = snapshot::key_of(object);

@@ -10,11 +10,11 @@ use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::status::{Milestone, Status};
 use jiff::Timestamp;
-use serde_json::Value;
 use tokio::sync::watch;
 
 use super::Context;
 use super::release::cluster_failure;
+use crate::redaction::Redactor;
 
 /// First and longest pause after a status could not be written.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
@@ -89,13 +89,32 @@ fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationSta
     if let Some((settings, endpoints)) =
         context.instance.data().published.clone().filter(|_| status.current_version.is_some())
     {
-        shown.last_applied_configuration = Some(Value::clone(&settings));
-        shown.urls = endpoints.into_iter().map(|it| Url { url: it.url, description: it.description }).collect();
+        let secrets = context.instance.redactor.secrets();
+        shown.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
+        // Only by secret settings: many charts also put their public URL into a Secret.
+        let of_settings = Redactor::default();
+        of_settings.add_paths(context.instance.redactor.paths());
+        of_settings.add_settings(&settings, None);
+        let masked = |text: &str| of_settings.secrets().mask_text(text);
+        shown.urls = endpoints
+            .into_iter()
+            .map(|it| Url { url: masked(&it.url), description: masked(&it.description) })
+            .collect();
     }
     // They go along with other news: a hook that runs every second must not cost a write every second.
     let runs = context.services.runs.latest(&context.instance.id.to_string(), RECENT_RUNS);
     shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
     shown
+}
+
+/// Logs a failure that does not stop the application, and writes a warning Event.
+pub(super) async fn warn(context: &Context, mut failure: Failure) {
+    context.instance.redactor.redact_failure(&mut failure);
+    let (id, Failure { reason, message, .. }) = (&context.instance.id, &failure);
+    tracing::warn!(application = %id, reason, "{message}");
+    if let Some(uid) = &context.instance.uid {
+        Box::pin(context.services.cluster.event(id, uid, EventType::Warning, reason, message, Timestamp::now())).await;
+    }
 }
 
 /// Writes the Event of a status, unless it is the one that was written last.

@@ -1,5 +1,7 @@
 //! Applies single objects of a plan.
 
+use std::borrow::Cow;
+
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::{
@@ -8,6 +10,7 @@ use barbless_domain::release::{
 };
 use serde_json::{Value, json};
 
+use super::precondition::{only_over, uid};
 use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
 use crate::error::{Error, FieldConflict};
@@ -85,7 +88,7 @@ impl Run<'_> {
             return self.bring(step, target, &object, before, anew).await;
         }
         spec.insert("replicas".to_owned(), replicas.into());
-        let (outcome, _) = self.apply_object(step, target, &object, None, anew).await?;
+        let (outcome, created) = self.apply_object(step, target, &object, None, anew).await?;
         let resource = self.served(target).await?;
         let at = Target { resource: &resource, object: target };
         let mut held = json!({
@@ -95,7 +98,7 @@ impl Run<'_> {
         if !target.namespace.is_empty() {
             held["metadata"]["namespace"] = target.namespace.as_str().into();
         }
-        let after = self.cluster.apply_in(&at, None, INITIAL_MANAGER, false, &held).await?;
+        let after = self.cluster.apply_in(&at, None, INITIAL_MANAGER, false, &only_over(Some(&created), &held)).await?;
         Ok((outcome, after))
     }
 
@@ -176,39 +179,57 @@ impl Run<'_> {
             !stale::secret_keys(&target.gvk, object, live, &[manager, "helm"]).is_empty()
                 || stale::strategy(&target.gvk, object, live).is_some()
         });
+        let outcome = |after: &Value| match before {
+            None => Outcome::Created,
+            Some(_) if uid(before) != uid(Some(after)) => Outcome::Recreated,
+            Some(before) if metadata(before, "resourceVersion") == metadata(after, "resourceVersion") => {
+                Outcome::Unchanged
+            }
+            Some(_) => Outcome::Configured,
+        };
+        let mut checked = before.map(Cow::Borrowed);
+        let mut marked = Cow::Borrowed(object);
         for _ in 0..CONFLICT_RETRIES {
             let attempt = async {
                 if is_stale {
-                    self.remove_stale_fields(&at, object).await?;
+                    self.remove_stale_fields(&at, object, checked.as_deref()).await?;
                     is_stale = false;
                 }
-                self.cluster.apply_in(&at, None, manager, force, &wanted).await
+                self.cluster.apply_in(&at, None, manager, force, &only_over(checked.as_deref(), &wanted)).await
             };
             let error = match attempt.await {
-                Ok(after) => {
-                    let outcome = match before.map(|before| metadata(before, "resourceVersion")) {
-                        None => Outcome::Created,
-                        Some(version) if version == metadata(&after, "resourceVersion") => Outcome::Unchanged,
-                        Some(_) => Outcome::Configured,
-                    };
-                    return Ok((outcome, after));
-                }
+                Ok(after) => return Ok((outcome(&after), after)),
                 Err(error) => error,
             };
+            // A failed precondition can surface as any conflict or validation error.
+            if matches!(error.code(), Some(409 | 422)) {
+                let live = self.cluster.get_in(&at).await?;
+                if uid(live.as_ref()) != uid(checked.as_deref()) {
+                    marked = with_creator(self.application(), target, object, live.as_ref());
+                    if let Some(live) = &live {
+                        self.check_again(target, object, live)?;
+                        let skips = Directives::of(object).resource_policies.contains(&ResourcePolicy::SkipUpdate);
+                        if skips || changes_nothing(&marked, live, manager) {
+                            return Ok((outcome(live), live.clone()));
+                        }
+                    }
+                    (checked, wanted, force) = (live.map(Cow::Owned), Value::clone(&marked), false);
+                    continue;
+                }
+            }
             if error.is_lost_race() {
                 tokio::time::sleep(pause).await;
                 pause *= 2;
                 // The state is another; what is taken of it is decided again.
-                (wanted, force) = (object.clone(), false);
+                (wanted, force) = (Value::clone(&marked), false);
             } else if let Some(conflict) = error.field_conflict(target) {
                 (wanted, force) = self.settle(&at, &conflict, &wanted).await?;
-            } else if let (Some(before), true) = (before, is_immutable(&error)) {
+            } else if let (Some(live), true) = (checked.as_deref(), is_immutable(&error)) {
                 if !anew {
                     return Err(ReleaseError::Immutable { target: Box::new(target.clone()), source: error });
                 }
-                self.delete_and_wait(step, target, before).await?;
-                let after = self.cluster.apply_in(&at, None, manager, false, object).await?;
-                return Ok((Outcome::Recreated, after));
+                self.delete_and_wait(step, target, live).await?;
+                (checked, wanted, force) = (None, Value::clone(&marked), false);
             } else {
                 return Err(error.into());
             }
@@ -217,9 +238,10 @@ impl Run<'_> {
     }
 
     /// Prepares the live object so that an apply of `wanted` leaves no [`stale`] field.
-    async fn remove_stale_fields(&self, at: &Target<'_>, wanted: &Value) -> Result<(), Error> {
+    async fn remove_stale_fields(&self, at: &Target<'_>, wanted: &Value, checked: Option<&Value>) -> Result<(), Error> {
         let manager = &self.options.manager;
         if let Some(live) = self.cluster.get_in(at).await?
+            && uid(Some(&live)) == uid(checked)
             && let Some(patch) = stale::cleanup_patch(&at.object.gvk, wanted, &live, manager)
         {
             self.cluster.merge_in(at, manager, &patch).await?;

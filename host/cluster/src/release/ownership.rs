@@ -72,6 +72,10 @@ pub(crate) fn claimed_by(application: &ApplicationId, target: &ObjectRef, live: 
     if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
+    // Its creator declared it shared; the label only says whose orphan it will be.
+    if annotation(live, CREATOR_ANNOTATION).is_some() && Directives::of(live).ownership == Ownership::Anyone {
+        return None;
+    }
     if let Some(other) = label(live, INSTANCE_LABEL).filter(|other| *other != application.label()) {
         return Some(owner_of(other));
     }
@@ -89,7 +93,7 @@ pub(crate) fn must_be_ours(target: &ObjectRef, object: &Value) -> bool {
         || object.pointer("/metadata/ownerReferences/0").is_some()
 }
 
-/// What to apply over `live`, once its owner has been checked. An object of anyone has no label, so it says who created it.
+/// What to apply over `live`, once its owner has been checked. An object of anyone is marked only by its creator.
 pub(crate) fn with_creator<'o>(
     application: &ApplicationId,
     target: &ObjectRef,
@@ -100,17 +104,26 @@ pub(crate) fn with_creator<'o>(
     if Directives::of(&object).ownership == Ownership::Release {
         return object;
     }
-    let creator = match live {
+    let foreign =
+        live.filter(|live| !must_be_ours(target, &object) && foreign_owner(application, target, live, false).is_some());
+    let is_outside = !application.may_enter(&target.namespace);
+    for (field, name, ours) in [
+        ("annotations", CREATOR_ANNOTATION, Some(creator(application))),
+        ("annotations", APPLICATION_ANNOTATION, is_outside.then(|| application.to_string())),
+        ("labels", INSTANCE_LABEL, Some(application.label().to_string())),
+    ] {
         // All releases are one field manager: what this one leaves out is taken off.
-        Some(live) if !must_be_ours(target, &object) && foreign_owner(application, target, live, false).is_some() => {
-            annotation(live, CREATOR_ANNOTATION).map(str::to_owned)
+        let value = foreign.map_or(ours, |live| live["metadata"][field][name].as_str().map(str::to_owned));
+        let Some(Value::Object(metadata)) = object.to_mut().get_mut("metadata") else { continue };
+        if value.is_some() {
+            metadata.entry(field).or_insert_with(|| serde_json::json!({}));
         }
-        _ => Some(creator(application)),
-    };
-    if let Some(creator) = creator
-        && let Some(Value::Object(annotations)) = object.to_mut().pointer_mut("/metadata/annotations")
-    {
-        annotations.insert(CREATOR_ANNOTATION.to_owned(), creator.into());
+        if let Some(Value::Object(marks)) = metadata.get_mut(field) {
+            match value {
+                Some(value) => marks.insert(name.to_owned(), value.into()),
+                None => marks.remove(name),
+            };
+        }
     }
     object
 }

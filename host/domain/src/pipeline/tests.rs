@@ -265,6 +265,7 @@ fn a_package_that_cannot_be_had_does_not_keep_the_application() {
     for _ in 1..limits::REMOVAL_LOAD_ATTEMPTS {
         world.fail("DownloadFailed");
         assert!(world.flying.is_empty(), "it waits for the registry to come back");
+        assert!(world.app.wake().unwrap() <= world.now.after(limits::REMOVAL_LOAD_PAUSE));
         world.now = world.app.wake().unwrap();
         world.send(Event::Tick);
     }

@@ -122,6 +122,12 @@ pub fn take_all(objects: &[ReleaseObject]) -> Vec<Rule> {
     objects.iter().map(rule).collect()
 }
 
+/// The rules that undo manual edits at the end of maintenance: take every field that the objects do not yield.
+#[must_use]
+pub fn restoring(objects: &[ReleaseObject]) -> Vec<Rule> {
+    [own_rules(objects), take_all(objects)].concat()
+}
+
 fn qualified_kind(target: &ObjectRef) -> String {
     match target.gvk.group.as_str() {
         "" => target.gvk.kind.clone(),

@@ -1,0 +1,92 @@
+//! Deletes an application whose namespace is terminating. Nothing can be created there, and Kubernetes deletes the release
+//! records and RoleBindings in any order. It also deletes the application's objects, so only those elsewhere need work.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::limits;
+use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
+use tokio_util::sync::CancellationToken;
+
+use super::release::{cluster_failure, listened_to};
+use super::{Context, health, report};
+
+const FORBIDDEN: &str = "Forbidden";
+
+/// Whether the application is being deleted together with its namespace. If that is unknown, no step is skipped.
+pub(super) async fn applies(context: &Context) -> bool {
+    let id = &context.instance.id;
+    let is_deleted = context.instance.deletion_step.lock().await.is_some();
+    is_deleted && !id.is_module() && context.services.cluster.is_namespace_terminating(id).await.unwrap_or(false)
+}
+
+/// Lets the deletion continue past a delete hook that cannot succeed any more.
+pub(super) async fn tolerate_hook_failure(context: &Context, hook: &str, attempt: u32, answer: Answer) -> Answer {
+    let Answer::Failed(failure) = &answer else { return answer };
+    let is_final = failure.reason == FORBIDDEN || attempt >= limits::TERMINATING_HOOK_ATTEMPTS;
+    if !is_final || !applies(context).await {
+        return answer;
+    }
+    warn(context, &format!("hook '{hook}' is skipped"), failure).await;
+    Answer::HookRan { values_changed: false }
+}
+
+/// Deletes the objects outside the namespace, with the rights that the application still has.
+pub(super) async fn uninstall(context: &Arc<Context>, token: &CancellationToken) -> Result<(), Failure> {
+    health::stop(context);
+    match delete_outside(context, token).await {
+        Err(failure) if failure.reason == FORBIDDEN => {
+            warn(context, "objects outside of it are left", &failure).await;
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+async fn delete_outside(context: &Arc<Context>, token: &CancellationToken) -> Result<(), Failure> {
+    let (cluster, id) = (&context.services.cluster, &context.instance.id);
+    let history = match cluster.release_history(id).await {
+        Err(error) if error.reason() == FORBIDDEN => Vec::new(),
+        history => history.map_err(cluster_failure)?,
+    };
+    let mut inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
+    let planned = context.instance.data().planned.clone();
+    // Any of the records may be gone. An object is deleted only if it is marked as this application's.
+    let (package, defined) = match (planned, history.last()) {
+        (Some(planned), _) => {
+            let current = planned.plan.inventory();
+            inventory.retain(|old| current.iter().all(|it| it.target != old.target));
+            inventory.extend(current);
+            (planned.plan.package.clone(), defined_by(planned.plan.objects().map(|it| &it.object)))
+        }
+        (None, Some(last)) => (last.package.0.clone(), last.defined()),
+        (None, None) => {
+            let failure = Failure::new("NoRelease", "no release record can be read");
+            warn(context, "any objects outside of it are left", &failure).await;
+            return Ok(());
+        }
+    };
+    inventory.retain(|it| {
+        let namespace = if it.target.gvk.is_core("Namespace") { &it.target.name } else { &it.target.namespace };
+        namespace != id.namespace()
+    });
+    let removal = plan_removal(&RemovalInput {
+        application: id,
+        package: &package,
+        inventory: &inventory,
+        defined: &defined,
+        hooks: &BTreeMap::new(),
+        skip_hooks: true,
+    });
+    let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
+    let result = Box::pin(cluster.uninstall(&removal, &options)).await;
+    drop(options);
+    told.await;
+    result.map(drop).map_err(|error| Failure::new(error.reason(), error.chain()))
+}
+
+async fn warn(context: &Context, consequence: &str, failure: &Failure) {
+    let message = format!("the namespace is terminating and {consequence}: {}", failure.message);
+    report::warn(context, Failure::new("NamespaceTerminating", message)).await;
+}

@@ -1,0 +1,93 @@
+//! Deleting a namespace finishes, whatever its applications need for an ordinary deletion.
+
+use serde_json::{Value, json};
+
+use crate::operator::{Stage, eventually, plain, witnessed};
+use crate::target::Target;
+
+const RBAC: &str = "rbac.authorization.k8s.io/v1";
+const HOOK: &str =
+    "{apiVersion: v1, kind: ConfigMap, metadata: {name: bye, annotations: {helm.sh/hook: 'pre-delete,post-delete'}}}";
+
+/// Installs `shop` beside `objects` in a new namespace, and deletes the namespace.
+async fn install_and_delete(stage: &Stage, objects: &[Value], once_ready: impl AsyncFnOnce()) {
+    let tenant = format!("{}-tenant", stage.api.namespace());
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": tenant}});
+    stage.request("POST", "/api/v1/namespaces", &namespace).await.unwrap();
+    for object in objects {
+        stage.cluster.apply_object("kubectl", &tenant, object).await.unwrap();
+    }
+    let _operator = stage.operator(&[&format!("--watch-namespace={tenant}")]).await;
+    let id = barbless_domain::identity::ApplicationId::new(&tenant, "web").unwrap();
+    stage.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
+    let summary = async || {
+        stage.cluster.application(&id).await.unwrap().map(|it| json!(it.application.status)["summary"].clone())
+    };
+    eventually("Ready", async || {
+        let summary = summary().await.unwrap();
+        (summary["state"] == "Ready").then_some(()).ok_or(summary.to_string())
+    })
+    .await;
+    once_ready().await;
+    // The worst order that the namespace controller can choose.
+    for path in [
+        format!("/apis/{RBAC}/namespaces/{tenant}/rolebindings"),
+        format!("/api/v1/namespaces/{tenant}/secrets"),
+        format!("/api/v1/namespaces/{tenant}"),
+    ] {
+        stage.request("DELETE", &path, &json!({})).await.unwrap();
+    }
+    eventually("the deletion", async || summary().await.map_or(Ok(()), |it| Err(it.to_string()))).await;
+}
+
+#[tokio::test]
+async fn delete_hooks_that_create_objects_do_not_block_a_namespace() {
+    let stage = Stage::new().await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    install_and_delete(&stage, &[], async || ()).await;
+}
+
+#[tokio::test]
+async fn helm_delete_hooks_do_not_block_a_namespace() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/hook.yaml", HOOK));
+    let tenant = format!("{}-tenant", stage.api.namespace());
+    let record = format!("/api/v1/namespaces/{tenant}/secrets/sh.helm.release.v1.web.v1");
+    // The record with the hook outlives the start of the deletion.
+    let hold = async || {
+        drop(stage.request("PATCH", &record, &json!({"metadata": {"finalizers": ["example.com/hold"]}})).await.unwrap())
+    };
+    install_and_delete(&stage, &[], hold).await;
+    stage.request("PATCH", &record, &json!({"metadata": {"finalizers": null}})).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_service_account_that_lost_its_rights_does_not_block_a_namespace() {
+    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    stage.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
+    let role = json!({
+        "apiVersion": RBAC, "kind": "Role", "metadata": {"name": "deployer"},
+        "rules": [{"apiGroups": [""], "resources": ["configmaps", "secrets"], "verbs": ["*"]}],
+    });
+    let binding = json!({
+        "apiVersion": RBAC, "kind": "RoleBinding", "metadata": {"name": "deployer"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "deployer"},
+        "subjects": [{"kind": "ServiceAccount", "name": "deployer", "namespace": format!("{}-tenant", stage.api.namespace())}],
+    });
+    install_and_delete(&stage, &[role, binding], async || ()).await;
+}
+
+#[tokio::test]
+async fn cluster_scoped_objects_are_deleted_although_the_records_went_first() {
+    let stage = Stage::new().await;
+    let name = stage.api.namespace();
+    let role = json!({"apiVersion": RBAC, "kind": "ClusterRole", "metadata": {"name": name}});
+    let permissions =
+        "permissions: [{apiGroups: [rbac.authorization.k8s.io], kinds: [ClusterRole], verbs: [apply], cluster: true}]";
+    stage.publish(&plain("shop", "1.0.0", permissions).with("templates/role.yaml", &role.to_string()));
+    let target = barbless_domain::identity::ObjectRef::of(&role).unwrap();
+    let exists = async || stage.cluster.get(&target).await.unwrap().is_some();
+    install_and_delete(&stage, &[], async || assert!(exists().await)).await;
+    assert!(!exists().await);
+}
