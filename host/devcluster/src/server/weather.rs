@@ -432,7 +432,8 @@ impl Weather {
         let (parts, body) = ask(router, request).await.into_parts();
         // The server has ended its work when the answer is there as a whole.
         let Ok(body) = axum::body::to_bytes(body, ANSWER_BYTES_MAX).await else { return broken() };
-        if parts.status.is_success() {
+        // A repeated create-only write is answered with a conflict, which tells the client that the object exists.
+        if parts.status.is_success() || (asked.runs_once && parts.status == StatusCode::CONFLICT) {
             let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
             self.0.state.lock().deeds.add(Deed::of(number, asked, parts.status, &answer, lost));
         }

@@ -173,3 +173,20 @@ async fn writes_that_were_made_twice_are_found() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_pod_may_be_created_again_once_a_conflict_has_shown_that_it_exists() {
+    let cluster = cluster().await;
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
+                     "spec": {"containers": [{"name": "c", "image": "i"}], "terminationGracePeriodSeconds": 0}});
+    let pods = "/api/v1/namespaces/default/pods";
+    // The first response is lost, and the second is not.
+    let weather = Weather::new(9, Odds { lost: 10_000, ..Odds::CALM });
+    let router = weather.over(cluster.router());
+    for _ in 0..2 {
+        answer(&router, "POST", pods, pod.clone()).await;
+    }
+    answer(&cluster.router(), "DELETE", &format!("{pods}/p?gracePeriodSeconds=0"), Value::Null).await;
+    answer(&router, "POST", pods, pod).await;
+    assert_eq!(weather.made_twice(), [""; 0]);
+}
