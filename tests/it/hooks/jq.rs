@@ -318,6 +318,7 @@ async fn an_endless_filter_is_ended_and_does_not_hold_up_its_neighbour() {
     let program = "{name: .metadata.name, answer: (.data.question | tonumber + 1)}";
     let endless = with_program(program, &format!("{:<1$}", "def f: f; f", program.len()));
     let app = world.install("endless", with_hooks(endless), nothing()).await;
+    app.wait("started", |app| !app.is_idle()).await;
     let good = world.install("good", with_hooks(hooks()), nothing()).await;
     good.ready().await;
     settles(&good, "/internal/answers", &json!([{"name": "one", "answer": 42}])).await;
