@@ -23,6 +23,8 @@ const FILE_BYTES: u64 = 1 << 20;
 const VERSION_INTERVAL: Duration = Duration::from_secs(30);
 /// Answers in a row before a lower version is believed: during an upgrade, old and new API servers answer in turn.
 const DOWNGRADE_ANSWERS: u32 = 60;
+const FOREIGN_CRD_HINT: &str = "Barbless uses the same CRD names as Deckhouse and cannot share a cluster with it. If the other \
+    product is gone, back up its objects and run `barbless crds | kubectl apply --server-side --force-conflicts -f -`";
 
 /// The configuration with the version of the cluster, once the cluster is fit for an operator.
 pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configuration, Report> {
@@ -33,12 +35,9 @@ pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
     configuration.platform.kubernetes_version = served(cluster).await?.kubernetes_version;
     if config.install_crds {
         cluster.establish_crds().await.map_err(|error| match error.reason() {
-    "ForeignCRD" => Report::from(error).hint(
-        "Barbless uses the same CRD names as Deckhouse and cannot share a cluster with it. If the other product is gone, back up \
-         its objects and run `barbless crds | kubectl apply --server-side --force-conflicts -f -`",
-    ),
-    _ => error.into(),
-})?;
+            "ForeignCRD" => Report::from(error).hint(FOREIGN_CRD_HINT),
+            _ => error.into(),
+        })?;
     }
     let of_modules = config.modules.iter().flat_map(|_| [MODULE, MODULE_CONFIG]);
     for kind in Vec::from_iter(of_modules.chain(["Application"])) {
