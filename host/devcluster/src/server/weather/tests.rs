@@ -180,11 +180,11 @@ async fn a_pod_may_be_created_again_once_a_conflict_has_shown_that_it_exists() {
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
                      "spec": {"containers": [{"name": "c", "image": "i"}], "terminationGracePeriodSeconds": 0}});
     let pods = "/api/v1/namespaces/default/pods";
-    // The first response is lost, and the second is not.
     let weather = Weather::new(9, Odds { lost: 10_000, ..Odds::CALM });
     let router = weather.over(cluster.router());
-    for _ in 0..2 {
-        answer(&router, "POST", pods, pod.clone()).await;
+    for attempt in 0..=IN_A_ROW {
+        let (status, body) = answer(&router, "POST", pods, pod.clone()).await;
+        assert_eq!(status == 409 && body.is_some(), attempt == IN_A_ROW, "only the last response arrives");
     }
     answer(&cluster.router(), "DELETE", &format!("{pods}/p?gracePeriodSeconds=0"), Value::Null).await;
     answer(&router, "POST", pods, pod).await;
