@@ -216,7 +216,7 @@ impl Error {
                 action,
                 object,
                 code: status.code,
-                reason: status.reason,
+                reason: reason_code(status.reason, status.code),
                 message: status.message,
                 causes: status
                     .details
@@ -230,6 +230,15 @@ impl Error {
             other => Self::Unreachable { action, object, source: Box::new(other) },
         }
     }
+}
+
+/// For a response that is not a Status, such as a proxy's error page, kube puts a sentence in place of the reason.
+fn reason_code(reason: String, code: u16) -> String {
+    if !reason.contains(' ') {
+        return reason;
+    }
+    let phrase = http::StatusCode::from_u16(code).ok().and_then(|status| status.canonical_reason());
+    phrase.unwrap_or_default().replace(' ', "")
 }
 
 /// The manager in `conflict with "kubectl" using apps/v1`. The API has no field for it.

@@ -71,6 +71,15 @@ fn shown(event: &WatchEvent) -> String {
 }
 
 #[tokio::test]
+async fn the_error_page_of_a_proxy_gets_the_reason_of_its_status_code() {
+    for (code, reason) in [(403, "Forbidden"), (413, "PayloadTooLarge"), (499, "ApiError")] {
+        let page = move |_: &str, uri: &str, _| if uri == "/api/v1" { discovery() } else { (code, "<html>".into()) };
+        let error = played(page).get(&reference("v1", "ConfigMap", "demo", "a")).await.expect_err("it is refused");
+        assert_eq!((error.code(), error.reason()), (Some(code), reason));
+    }
+}
+
+#[tokio::test]
 async fn lost_events_bring_the_whole_state_again() {
     let cluster = played(|_, uri, count| match (uri, count) {
         ("/api/v1", _) => discovery(),
