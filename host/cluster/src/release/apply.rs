@@ -201,8 +201,10 @@ impl Run<'_> {
                 Ok(after) => return Ok((outcome(&after), after)),
                 Err(error) => error,
             };
-            // A failed precondition can surface as any conflict or validation error.
-            if matches!(error.code(), Some(409 | 422)) {
+            // A failed precondition can surface as any conflict or validation error. A field conflict needs no read while
+            // the UID is known: the apply that settles it has the same precondition.
+            let keeps_precondition = checked.is_some() && error.field_conflict(target).is_some();
+            if matches!(error.code(), Some(409 | 422)) && !keeps_precondition {
                 let live = self.cluster.get_in(&at).await?;
                 if uid(live.as_ref()) != uid(checked.as_deref()) {
                     marked = with_creator(self.application(), target, object, live.as_ref());
