@@ -272,6 +272,12 @@ impl Stage {
         object["status"]["summary"]["message"].as_str().unwrap().to_owned()
     }
 
+    /// Waits until it is stalled by an error with this reason code, which the message begins with.
+    pub(crate) async fn fails_with(&self, name: &str, code: &str) {
+        let has_code = |it: &Value| it["status"]["summary"]["message"].as_str().is_some_and(|it| it.starts_with(code));
+        self.until(name, code, |it| condition(it, "Stalled").starts_with("True/") && has_code(it)).await;
+    }
+
     pub(crate) async fn delete(&self, name: &str) {
         self.cluster.delete_application(&self.id(name)).await.unwrap();
         self.until(name, "gone", Value::is_null).await;

@@ -6,15 +6,17 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{INSTANCE_LABEL, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
-use barbless_domain::release::InventoryItem;
+use barbless_domain::release::{InventoryItem, ReleaseStatus};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
+use serde_json::Value;
 
 use crate::Cluster;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::PARALLEL;
-use crate::record::Record;
+use crate::record::{Record, helm_marks, hook_identity};
+use crate::release::foreign_owner;
 use crate::request::{Target, annotation, answered, metadata};
 
 /// What became of the orphans of an application.
@@ -84,18 +86,59 @@ impl Cluster {
     /// version of the API that is no longer served is named under one that is: it is the same object. A kind that is not
     /// served under any version stays as it is.
     ///
+    /// Only the deployed revision vouches for its objects. Any other may list a name that it never applied, or that somebody
+    /// has reused since, so its objects count only if they exist and carry the marks of the release.
+    ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn inventory_of(&self, history: &[Record]) -> Result<Vec<InventoryItem>, Error> {
-        let mut inventory = Record::inventory_of(history);
-        for item in &mut inventory {
-            match self.resolve_any(&item.target.gvk).await {
-                Ok(resource) => item.target.gvk.version = resource.api.version,
-                Err(Error::KindNotServed { .. }) => {}
-                Err(error) => return Err(error),
-            }
+        let Some(application) = history.last().map(|it| &it.application) else { return Ok(Vec::new()) };
+        let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+        let vouched: BTreeSet<_> =
+            deployed.into_iter().flat_map(Record::inventory).map(|it| hook_identity(&it.target)).collect();
+        let items = Record::inventory_of(history).into_iter().map(|item| {
+            let is_vouched = item.shared || vouched.contains(&hook_identity(&item.target));
+            self.current_item(application, item, is_vouched).boxed()
+        });
+        let items: Vec<_> = futures::stream::iter(Vec::from_iter(items)).buffered(PARALLEL).try_collect().await?;
+        Ok(items.into_iter().flatten().collect())
+    }
+
+    /// The item under a served version of its API, unless it does not count.
+    async fn current_item(
+        &self,
+        application: &ApplicationId,
+        mut item: InventoryItem,
+        is_vouched: bool,
+    ) -> Result<Option<InventoryItem>, Error> {
+        let resource = match self.resolve_any(&item.target.gvk).await {
+            Err(Error::KindNotServed { .. }) => return Ok(Some(item)),
+            resolved => resolved?,
+        };
+        item.target.gvk.version.clone_from(&resource.api.version);
+        let at = Target { resource: &resource, object: &item.target };
+        if is_vouched || at.misplaced().is_some() {
+            return Ok(Some(item));
         }
-        Ok(inventory)
+        let is_marked = |live: Value| {
+            foreign_owner(application, &item.target, &live, false).is_none()
+                || helm_marks(&live).is_some_and(|marks| marks.are_of(application))
+        };
+        Ok(self.get_served(&at).await?.is_some_and(is_marked).then_some(item))
+    }
+
+    /// Reads an object. A version of the API that is no longer served answers like an absent object, so that is ruled out.
+    async fn get_served(&self, at: &Target<'_>) -> Result<Option<Value>, Error> {
+        if let Some(live) = self.get_in(at).await? {
+            return Ok(Some(live));
+        }
+        match self.resolve_anew(&at.object.gvk).await {
+            Ok(now) if now.api.version != at.resource.api.version => {
+                self.get_in(&Target { resource: &now, object: at.object }).await
+            }
+            Ok(_) | Err(Error::KindNotServed { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// What the cluster serves of a kind: under this version, or else under another of its group, the preferred one first.

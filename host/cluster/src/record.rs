@@ -225,13 +225,6 @@ impl Record {
         }
     }
 
-    /// Drops objects from the manifest of a revision that this process has begun.
-    pub(crate) fn retain_objects(&mut self, keep: impl Fn(&ObjectRef) -> bool) {
-        self.objects.retain(|it| keep(&it.target));
-        let manifest = codec::document(self).remove_entry("manifest");
-        self.document.extend(manifest);
-    }
-
     fn hook_mut(&mut self, hook: &ObjectRef) -> Option<&mut RecordedHook> {
         self.hooks.iter_mut().find(|it| it.hook.target == *hook)
     }

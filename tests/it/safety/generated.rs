@@ -15,7 +15,7 @@ use crate::operator::{Operating, Stage, eventually, plain};
 use crate::release::site::{pack, unpack};
 use crate::world::{World, nothing, package, root};
 
-const MANIFEST: &str = "permissions: [{apiGroups: [''], kinds: [ConfigMap, Secret], verbs: [watch, apply]}]\n\
+pub(super) const MANIFEST: &str = "permissions: [{apiGroups: [''], kinds: [ConfigMap, Secret], verbs: [watch, apply]}]\n\
     requirements: {modules: {mandatory: [{name: storage}]}}";
 const SECRETS: &str = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "kept" }}
@@ -48,7 +48,12 @@ fn without_hooks() -> PackageSource {
 }
 
 fn with_hooks() -> PackageSource {
-    let (mut source, token) = (without_hooks(), crate::compat::token_package());
+    with_token_hook(without_hooks())
+}
+
+/// Adds a hook that generates `internal.token` once.
+pub(super) fn with_token_hook(mut source: PackageSource) -> PackageSource {
+    let token = crate::compat::token_package();
     for (path, bytes) in token.iter().filter(|(path, _)| path.ends_with(".wasm") || *path == "openapi/values.yaml") {
         source.insert(path, bytes.to_vec()).unwrap();
     }
@@ -78,6 +83,22 @@ async fn set_word(stage: &Stage, word: &str) {
 
 async fn delete(stage: &Stage, object: &str) {
     stage.send("DELETE", "api/v1", object, &json!({})).await.unwrap();
+}
+
+/// `helm rollback` copies the target, and drops unknown keys from the copy and from the record that it supersedes.
+pub(super) async fn copy_as_helm_rollback(stage: &Stage, application: &str, target: u32) {
+    let last = stage.cluster.latest_release(&stage.id(application)).await.unwrap().unwrap().revision;
+    for (from, to, status) in [(last, last, "superseded"), (target, last + 1, "deployed")] {
+        let [old, name] = [from, to].map(|revision| format!("sh.helm.release.v1.{application}.v{revision}"));
+        let mut record = stage.object("v1", "Secret", &old).await;
+        let (mut release, mut labels) = (unpack(&record), record["metadata"]["labels"].take());
+        release.as_object_mut().unwrap().remove("barbless");
+        (release["version"], labels["version"], labels["status"]) = (to.into(), to.to_string().into(), status.into());
+        (record["data"]["release"], record["metadata"]) =
+            (pack(&release).into(), json!({"name": name, "labels": labels}));
+        let (method, path) = if from == to { ("PATCH", format!("secrets/{name}")) } else { ("POST", "secrets".into()) };
+        stage.send(method, "api/v1", &path, &record).await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,19 +151,7 @@ async fn values_survive_both_rollbacks_pruning_and_a_suspension() {
     assert_eq!(before["plain"]["hook"].as_str().unwrap().len(), 32);
     operator.stop().await;
 
-    // `helm rollback` copies the target, and drops unknown keys from the copy and from the record that it supersedes.
-    let last = stage.cluster.latest_release(&id).await.unwrap().unwrap().revision;
-    for (from, to, status) in [(last, last, "superseded"), (1, last + 1, "deployed")] {
-        let [old, name] = [from, to].map(|revision| format!("sh.helm.release.v1.app.v{revision}"));
-        let mut record = stage.object("v1", "Secret", &old).await;
-        let (mut release, mut labels) = (unpack(&record), record["metadata"]["labels"].take());
-        release.as_object_mut().unwrap().remove("barbless");
-        (release["version"], labels["version"], labels["status"]) = (to.into(), to.to_string().into(), status.into());
-        (record["data"]["release"], record["metadata"]) =
-            (pack(&release).into(), json!({"name": name, "labels": labels}));
-        let (method, path) = if from == to { ("PATCH", format!("secrets/{name}")) } else { ("POST", "secrets".into()) };
-        stage.send(method, "api/v1", &path, &record).await.unwrap();
-    }
+    copy_as_helm_rollback(&stage, "app", 1).await;
     let operator = stage.operator(&[]).await;
     set_word(&stage, "two").await;
     assert_eq!(secrets(&stage).await, before, "after Helm's rollback");

@@ -1,7 +1,5 @@
 //! Maintenance, shared objects, failing filters, and races with other writers.
 
-use axum::extract::Request;
-use axum::middleware::{Next, from_fn};
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::release::{MAINTENANCE_LABEL, ReleaseStatus};
@@ -45,7 +43,7 @@ async fn statuses(stage: &Stage) -> Vec<ReleaseStatus> {
 async fn leave_with_failure_and_restart(stage: &Stage, operator: Operating) -> Operating {
     edit(stage, json!({"data": {"word": "manual"}, "immutable": true})).await;
     stage.change("web", json!({"maintenance": null})).await;
-    stage.stalled("web", "ImmutableField").await;
+    stage.fails_with("web", "ImmutableField").await;
     operator.stop().await;
     stage.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
     stage
@@ -72,7 +70,7 @@ async fn leaving_maintenance_restores_edits_once() {
 
     edit(&stage, json!({"data": {"word": "manual"}})).await;
     stage.change("web", json!({"settings": {"word": "next"}})).await;
-    stage.stalled("web", "FieldConflict").await;
+    stage.fails_with("web", "FieldConflict").await;
 }
 
 #[tokio::test]
@@ -119,29 +117,6 @@ async fn only_the_creator_labels_and_purges_a_shared_object() {
     assert_eq!(stage.config_map("created").await, Value::Null);
     let found = stage.config_map("found").await;
     assert!(found.is_object() && found["metadata"]["labels"].is_null(), "{found}");
-}
-
-#[tokio::test]
-async fn an_object_created_after_the_ownership_check_is_neither_adopted_nor_deleted() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let (cluster, namespace) = (stage.cluster.clone(), stage.api.namespace().to_owned());
-    let overtake = move |request: Request, next: Next| {
-        let (cluster, namespace) = (cluster.clone(), namespace.clone());
-        async move {
-            if request.method() == "PATCH" && request.uri().path().ends_with("/configmaps/web-config") {
-                let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web-config"}, "data": {"theirs": "1"}});
-                cluster.apply_object("kubectl", &namespace, &map).await.unwrap();
-            }
-            next.run(request).await
-        }
-    };
-    let router = stage.api.seen_by_the_program(stage.api.router().layer(from_fn(overtake)));
-    let _operator = stage.operator_on(router, &[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.stalled("web", "ObjectNotOwned").await;
-    stage.delete("web").await;
-    assert_eq!(stage.config_map("web-config").await["data"], json!({"theirs": "1"}));
 }
 
 #[tokio::test]

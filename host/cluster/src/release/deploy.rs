@@ -153,10 +153,6 @@ impl Cluster {
         let mut record = self.begin_release_with(application, revision, identity).await?;
         let kept = Kept { record: &mut record, owner: "", take_over };
         let result = self.keep(kept, plan, prepared, options).await?;
-        if let Err(ReleaseError::NotOurs { objects }) = &result {
-            // Otherwise the record would entitle the next attempt to adopt them, and an uninstall to delete them.
-            record.retain_objects(|target| objects.iter().all(|foreign| foreign.target != *target));
-        }
         let (status, description) = match &result {
             Ok(_) => (ReleaseStatus::Deployed, "applied".to_owned()),
             Err(error) => (ReleaseStatus::Failed, error.chain()),
