@@ -1,5 +1,6 @@
 //! A release against a simulated cluster.
 
+mod certificates;
 mod histories;
 
 use serde_json::json;
