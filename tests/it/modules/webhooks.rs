@@ -125,6 +125,7 @@ async fn admission_webhooks_stay_within_their_grant_and_go_with_their_module() {
     let operator = site.operator(HTTPS).await;
     site.ready("second").await;
     registration(&site, Validating, Value::is_null).await;
+    site.until(crd::gvk("Module"), "", "policy", Value::is_null).await;
     operator.stop().await;
 }
 

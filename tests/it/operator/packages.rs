@@ -201,6 +201,33 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_application_is_deleted_while_its_registry_is_down_and_nothing_is_cached() {
+    let Some(mut registry) = Registry::start().await else { return };
+    let stage = Stage::new().await;
+    let (name, all) = (&format!("r-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    registry.push(&shop(name, "1.0.0", "first"), "").await;
+    let _scanner = scanner(&stage).await;
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
+    stage.request("POST", &all, &repository).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
+    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    stage.ready("a").await;
+    operator.stop().await;
+
+    registry.process.kill().await.unwrap();
+    let operator = stage.operator(&[]).await;
+    stage.until("a", "without its package", |it| it["status"].to_string().contains("RegistryUnavailable")).await;
+    assert_eq!(stage.config_map("a-config").await["data"]["word"], "first");
+    stage.delete("a").await;
+    assert_eq!(stage.config_map("a-config").await, Value::Null);
+    assert_eq!(stage.list("Secret", "owner=helm").await, [] as [Value; 0]);
+    operator.stop().await;
+    stage.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+    until(&stage, Kind::Repository, name, Value::is_null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn folders_are_published_and_a_broken_package_stays_a_draft() {
     let stage = Stage::new().await;
     let name = &format!("f-{}", stage.api.namespace());

@@ -178,6 +178,23 @@ async fn a_pvc_that_is_a_helm_hook_counts_unless_deletion_is_unattended() {
 }
 
 #[tokio::test]
+async fn a_resumed_application_keeps_a_pre_install_pvc_that_is_annotated() {
+    let hook = pvc("data", "helm.sh/hook: pre-install");
+    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &hook), &[]).await;
+    let uid = async || stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].take();
+    let before = uid().await;
+    stage.platform(&json!({"modules": {}}));
+    stage.suspended("web").await;
+    stage.api.clear_journal();
+    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
+    waits(&stage, "data").await;
+    let keep = json!({"metadata": {"annotations": {"helm.sh/resource-policy": "keep"}}});
+    stage.send("PATCH", "api/v1", "persistentvolumeclaims/data", &keep).await.unwrap();
+    stage.shows("web", "word", json!("hello")).await;
+    assert_eq!(uid().await, before);
+}
+
+#[tokio::test]
 async fn a_half_mounted_package_deletes_nothing() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: key}}";
     let (stage, operator) = installed(&with_data(plain("web", "1.0.0", ""), secret), &[]).await;
