@@ -262,7 +262,7 @@ impl App {
     /// What users see.
     #[must_use]
     pub fn status(&self) -> Status {
-        crate::status::with_approval(self, crate::status::of(self))
+        crate::status::of(self)
     }
 
     /// When [`Event::Tick`] is wanted, if nothing happens before.

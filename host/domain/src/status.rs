@@ -28,7 +28,6 @@ mod frozen;
 mod tests;
 
 pub use activity::{Activity, Milestone};
-pub(crate) use approval::with_approval;
 pub use facts::Facts;
 
 /// In the message of a module, before the name of the failing one that it waits for.
@@ -200,6 +199,7 @@ pub(crate) fn of(app: &App) -> Status {
     if let Some(why) = app.frozen() {
         frozen::mark(&mut status, why);
     }
+    approval::mark(&mut status, app);
     status
 }
 

@@ -4,7 +4,7 @@ use super::{Activity, Status, shorten};
 use crate::pipeline::App;
 
 /// Adds to a status that its operation has not begun.
-pub(crate) fn with_approval(app: &App, mut status: Status) -> Status {
+pub(super) fn mark(status: &mut Status, app: &App) {
     let facts = app.facts();
     let intact = facts.installed && !facts.suspended && !app.is_removing();
     if intact && !app.id().is_module() && !app.unmet().is_empty() && app.is_suspension_pending() {
@@ -26,5 +26,4 @@ pub(crate) fn with_approval(app: &App, mut status: Status) -> Status {
         };
         shorten(&mut status.summary.message);
     }
-    status
 }

@@ -186,6 +186,11 @@ fn lost(what: &str) -> Event {
     Event::Requirements(vec![what.to_owned()])
 }
 
+/// A suspension that needed no approval and has begun.
+fn suspending(why: &str) -> Scene {
+    Scene::ready().then(lost(why)).until(|effect| matches!(effect, Effect::PersistSuspension { .. })).answer(None)
+}
+
 fn schedule() -> Event {
     Event::ScheduleDue { hook: "prepare".into(), schedule: "s".into() }
 }
@@ -587,8 +592,26 @@ fn the_old_version_serves_until_the_new_one_fails() {
 fn suspension_and_deletion_outrank_all_else() {
     table(vec![
         (
-            "requirements lost: suspending",
+            "requirements lost: checking what would be deleted",
             Scene::ready().then(lost("x is off")),
+            &[
+                "Degraded | x is off | the application goes on by itself when the requirements are met",
+                "generation 1 version 1.0.0 deletion -",
+                "Installed=True Installed",
+            ],
+        ),
+        (
+            "requirements lost: waiting for approval",
+            Scene::ready().then(lost("x is off")).fails("ApprovalRequired"),
+            &[
+                "Degraded | it broke; cause: x is off | mend it",
+                "generation 1 version 1.0.0 deletion -",
+                "Installed=True Installed",
+            ],
+        ),
+        (
+            "requirements lost: suspending",
+            suspending("x is off"),
             &[
                 "Suspended | x is off | the application goes on by itself when the requirements are met",
                 "generation 1 version 1.0.0 deletion -",
@@ -654,7 +677,7 @@ fn suspension_and_deletion_outrank_all_else() {
 #[test]
 fn a_message_of_any_length_fits_into_a_status() {
     let said = "ä".repeat(STATUS_MESSAGE_BYTES);
-    let scene = Scene::ready().then(lost(&said));
+    let scene = suspending(&said);
     let status = scene.shown.expect("the status has changed");
     let [installed] = status.conditions.as_slice() else { panic!("{:?}", status.conditions) };
     for text in [&status.summary.message, &installed.message] {
@@ -662,7 +685,7 @@ fn a_message_of_any_length_fits_into_a_status() {
         assert_eq!((kept.len(), cut), (STATUS_MESSAGE_BYTES, " (4096 more bytes)"));
         assert!(said.starts_with(kept));
     }
-    let short = Scene::ready().then(lost("ä")).shown.expect("the status has changed");
+    let short = suspending("ä").shown.expect("the status has changed");
     assert_eq!(short.summary.message, "ä");
 }
 
@@ -683,11 +706,7 @@ fn programs_read_whether_to_wait_and_events_tell_where_it_came_to() {
         (invalid(), "Ready=True Stalled=True SettingsInvalid", Some("SettingsInvalid")),
         (invalid().then(changed(3)), "Ready=False Reconciling=True SettingsInvalid", None),
         (Scene::ready().then(lost("x is off")).rest(), "Ready=False Stalled=True Suspended", Some("Suspended")),
-        (
-            Scene::ready().then(lost("x is off")).then(Event::Requirements(vec![])),
-            "Ready=False Reconciling=True Pending",
-            None,
-        ),
+        (suspending("x is off").then(Event::Requirements(vec![])), "Ready=False Reconciling=True Pending", None),
         (Scene::ready().then(deleted()), "Ready=False Reconciling=True Deleting", Some("Deleting")),
         (Scene::ready().then(deleted()).fails("No"), "Ready=False Stalled=True DeletionFailed", Some("DeletionFailed")),
     ];
