@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
+use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule, crd};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::requirement::Platform;
 
 use super::{Config, Shared};
+use crate::modules::Modules;
 use crate::report::{Exit, Report};
 
 /// Between two looks at the file. A mounted ConfigMap is exchanged by a link, of which the file system tells nothing.
@@ -48,7 +49,25 @@ pub(super) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
             error => error.into(),
         })?;
     }
+    if let Some(modules) = &config.modules {
+        check_modules_namespace(cluster, modules).await?;
+    }
     Ok(configuration)
+}
+
+/// In another namespace the modules would be installed a second time, with empty volumes and new passwords.
+async fn check_modules_namespace(cluster: &Cluster, modules: &Modules) -> Result<(), Report> {
+    let elsewhere = cluster.modules().await?.into_iter().find(|seen| {
+        let is_ours = modules.ids().any(|id| !id.is_global() && id.name() == seen.name);
+        is_ours && seen.desired.recorded.has_begun() && seen.namespace != modules.namespace()
+    });
+    let Some(SeenModule { name, namespace, .. }) = elsewhere else { return Ok(()) };
+    let message = format!("module {name} is installed in namespace '{namespace}', not in '{}'", modules.namespace());
+    let hint = format!(
+        "start with --modules-namespace {namespace}; to move the modules, disable them there first. If that release is gone, \
+         run `kubectl delete module {name}`"
+    );
+    Err(Report::new("ModulesNamespaceChanged", message).hint(hint).exit(Exit::Usage))
 }
 
 /// The modules that are not disabled by being absent from `platform.modules`: those that an operator with `--modules` has left

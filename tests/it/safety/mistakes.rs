@@ -3,6 +3,8 @@
 use barbless::cli::{Cli, Command};
 use barbless::operator::{Config, Operator};
 use barbless::report::Report;
+use barbless_cluster::crd;
+use barbless_domain::identity::Gvk;
 use barbless_domain::package::PackageSource;
 use clap::Parser as _;
 use serde_json::{Value, json};
@@ -173,6 +175,41 @@ async fn a_half_mounted_folder_freezes_and_purges_nothing() {
     converged(&operator).await;
     operator.stop().await;
     moves.iter().for_each(|(inside, outside)| std::fs::rename(outside, inside).unwrap());
+    platform_recovers(&site).await;
+}
+
+#[tokio::test]
+async fn a_module_that_is_missing_for_one_start_keeps_its_password() {
+    let site = Site::new().await;
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {a: {{ randAlpha 16 | b64enc }} }}";
+    let source = module("db", "").with("templates/secret.yaml", secret);
+    let mut passwords = Vec::new();
+    for _ in 0..2 {
+        site.put("modules/db", &source);
+        let operator = site.operator(&[]).await;
+        site.ready("db").await;
+        let secret = site.until(Gvk::parse("v1", "Secret").unwrap(), &site.namespace(), "db", Value::is_object).await;
+        passwords.push(secret["data"]["a"].as_str().unwrap().to_owned());
+        operator.stop().await;
+
+        site.put("modules/other", &module("other", ""));
+        std::fs::remove_dir_all(site.stage.path("platform/modules/db")).unwrap();
+        let operator = site.operator(&[]).await;
+        site.until(crd::gvk("Module"), "", "db", Value::is_null).await;
+        operator.stop().await;
+    }
+    assert_eq!(passwords[0], passwords[1]);
+}
+
+#[tokio::test]
+async fn a_misspelled_modules_namespace_stops_the_start() {
+    let site = installed_platform("values.yaml").await;
+    let modules = format!("--modules={}", site.stage.path("platform").display());
+    let config = config(&site.stage, &[&modules, "--modules-namespace=modulse"]).unwrap();
+    let started = Box::pin(Operator::start(site.stage.api.client(), crate::world::sandbox(), config)).await;
+    let report = started.err().unwrap();
+    assert_eq!(report.code, "ModulesNamespaceChanged");
+    assert!(report.hint.unwrap().contains(&format!("--modules-namespace {}", site.namespace())));
     platform_recovers(&site).await;
 }
 

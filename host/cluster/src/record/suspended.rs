@@ -46,8 +46,9 @@ fn secret_ref(application: &ApplicationId) -> ObjectRef {
 }
 
 impl Cluster {
-    /// Saves the state of a release that is about to be uninstalled, unless its Application or Module is being deleted. The
-    /// Secret is garbage collected with that object.
+    /// Saves the state of a release that is about to be uninstalled, unless its Application is being deleted. The Secret is
+    /// garbage collected with the Application. That of a module has no owner: a Module also goes when its folder is missing
+    /// by mistake, while the PVCs that need the passwords stay.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -56,18 +57,20 @@ impl Cluster {
         application: &ApplicationId,
         release: &SuspendedRelease,
     ) -> Result<(), Error> {
-        let owner = self.get(&reference(application)).await?;
-        let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
         let target = secret_ref(application);
-        let owner = json!({
-            "apiVersion": owner["apiVersion"], "kind": owner["kind"],
-            "name": application.name(), "uid": metadata(&owner, "uid"),
-        });
-        let secret = json!({
+        let mut secret = json!({
             "apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": target.name, "namespace": target.namespace, "ownerReferences": [owner]},
+            "metadata": {"name": target.name, "namespace": target.namespace},
             "data": {KEY: chart_files::encode(&json!(release))},
         });
+        if !application.is_module() {
+            let owner = self.get(&reference(application)).await?;
+            let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
+            secret["metadata"]["ownerReferences"] = json!([{
+                "apiVersion": owner["apiVersion"], "kind": owner["kind"],
+                "name": application.name(), "uid": metadata(&owner, "uid"),
+            }]);
+        }
         let resource = self.resolve(&target.gvk).await?;
         self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
         Ok(())
