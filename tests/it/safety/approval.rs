@@ -155,6 +155,36 @@ async fn the_pvcs_that_a_stateful_set_deletes_count() {
     waits(&stage, "data-db-0").await;
 }
 
+async fn create_claim(stage: &Stage, namespace: &str, owners: Value) {
+    let mut claim: Value = serde_saphyr::from_str(&pvc("data", "")).unwrap();
+    claim["metadata"]["ownerReferences"] = owners;
+    stage.request("POST", &format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"), &claim).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_pvc_counts_whatever_kind_owns_it() {
+    let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}";
+    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", ""), template), &[]).await;
+    let uid = stage.config_map("owner").await["metadata"]["uid"].take();
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]);
+    create_claim(&stage, stage.api.namespace(), owners).await;
+    set(&stage, "none").await;
+    waits(&stage, "data").await;
+}
+
+#[tokio::test]
+async fn the_pvcs_in_a_namespace_are_named_with_it() {
+    let template = "{apiVersion: v1, kind: Namespace, metadata: {name: '{{ .Release.Namespace }}-extra'}}";
+    let permissions = "permissions: [{apiGroups: [''], kinds: [Namespace], verbs: [apply], cluster: true}]";
+    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", permissions), template), &[]).await;
+    let extra = format!("{}-extra", stage.api.namespace());
+    create_claim(&stage, &extra, json!([])).await;
+    set(&stage, "none").await;
+    let message = stage.stalled("web", APPROVAL_REQUIRED).await;
+    assert!(message.ends_with(&format!("delete Namespace {extra}, PersistentVolumeClaim {extra}/data")), "{message}");
+    assert_nothing_deleted(&stage);
+}
+
 #[tokio::test]
 async fn recreating_counts_and_kept_pvcs_do_not() {
     let mode = "{{ if eq .Values.word \"many\" }}ReadWriteMany{{ else }}ReadWriteOnce{{ end }}";

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::Plan;
 use barbless_domain::release::data_loss::{
-    Candidate, candidates, claim_ordinal, deletes_claims, holds_data, lost_ordinals, may_own_claims,
+    Candidate, candidates, claim_ordinal, deletes_claims, holds_data, lost_ordinals, may_own_claims, names_owner,
 };
 use serde_json::Value;
 
@@ -25,6 +25,35 @@ struct ClaimOwners {
     scaled: Vec<(Value, std::ops::Range<u64>)>,
 }
 
+/// Lists the metadata of the PVCs of each namespace once.
+struct Claims<'a> {
+    cluster: &'a Cluster,
+    by_namespace: BTreeMap<String, Option<Vec<Value>>>,
+}
+
+impl Claims<'_> {
+    /// The PVCs that are not being deleted, or `None` without permission to list them. An empty name means all namespaces.
+    async fn of(&mut self, namespace: &str) -> Result<Option<&[Value]>, Error> {
+        if !self.by_namespace.contains_key(namespace) {
+            let listed = match self.list(Some(namespace).filter(|it| !it.is_empty())).await {
+                Err(error) if error.code() == Some(403) => None,
+                listed => Some(listed?.into_iter().filter(|it| metadata(it, "deletionTimestamp").is_none()).collect()),
+            };
+            self.by_namespace.insert(namespace.to_owned(), listed);
+        }
+        Ok(self.by_namespace[namespace].as_deref())
+    }
+
+    async fn list(&self, namespace: Option<&str>) -> Result<Vec<Value>, Error> {
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned() };
+        let resource = self.cluster.resolve(&gvk).await?;
+        match (self.cluster.list_in(&resource, namespace, "", true).await, &self.cluster.host) {
+            (Err(error), Some(host)) if error.code() == Some(403) => host.list_in(&resource, namespace, "", true).await,
+            (listed, _) => listed,
+        }
+    }
+}
+
 fn identify(live: &Value) -> Option<(ObjectRef, String)> {
     Some((ObjectRef::of(live).ok()?, metadata(live, "uid").unwrap_or_default().to_owned()))
 }
@@ -38,14 +67,20 @@ impl Cluster {
     pub async fn endangered_by(&self, plan: &Plan, also: &[&ObjectRef]) -> Result<BTreeMap<ObjectRef, String>, Error> {
         let mut found = BTreeMap::new();
         let mut owners: BTreeMap<&str, ClaimOwners> = BTreeMap::new();
+        let mut claims = Claims { cluster: self, by_namespace: BTreeMap::new() };
         for candidate in candidates(plan) {
             let target = candidate.target;
             let counts = holds_data(&target.gvk) || also.contains(&target);
-            let owns = may_own_claims(&target.gvk);
+            let owns = may_own_claims(&target.gvk)
+                || (!target.namespace.is_empty()
+                    && claims.of(&target.namespace).await?.into_iter().flatten().any(|it| names_owner(it, target)));
             if (counts || owns)
                 && let Some(live) = self.live_if_deleted(plan, &candidate).await?
             {
                 found.extend(identify(&live).filter(|_| counts));
+                if target.gvk.is_core("Namespace") {
+                    found.extend(claims.of(&target.name).await?.into_iter().flatten().filter_map(identify));
+                }
                 if owns {
                     owners.entry(&target.namespace).or_default().deleted.push(live);
                 }
@@ -58,7 +93,8 @@ impl Cluster {
             }
         }
         for (namespace, owners) in owners {
-            found.extend(self.claims_of(namespace, &owners).await?.iter().filter_map(identify));
+            let listed = claims.of(namespace).await?;
+            found.extend(self.claims_of(listed, &owners).await?.into_iter().filter_map(identify));
         }
         Ok(found)
     }
@@ -92,30 +128,21 @@ impl Cluster {
     }
 
     /// The PVCs that go with these owners. If PVCs may not be listed, the StatefulSets that delete theirs stand in for them.
-    async fn claims_of(&self, namespace: &str, owners: &ClaimOwners) -> Result<Vec<Value>, Error> {
-        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned() };
-        let (resource, scope) = (self.resolve(&gvk).await?, Some(namespace).filter(|it| !it.is_empty()));
+    async fn claims_of<'a>(
+        &self,
+        claims: Option<&'a [Value]>,
+        owners: &'a ClaimOwners,
+    ) -> Result<Vec<&'a Value>, Error> {
         let deleted = owners.deleted.iter().filter(|it| deletes_claims(it, "whenDeleted")).map(|it| (it, 0..u64::MAX));
         let sets: Vec<_> = deleted.chain(owners.scaled.iter().map(|(it, lost)| (it, lost.clone()))).collect();
-        let mut listed = self.list_in(&resource, scope, "", true).await;
-        if let Some(host) = &self.host
-            && listed.as_ref().is_err_and(|error| error.code() == Some(403))
-        {
-            listed = host.list_in(&resource, scope, "", true).await;
-        }
-        let claims = match listed {
-            Err(error) if error.code() == Some(403) => return Ok(sets.into_iter().map(|(it, _)| it.clone()).collect()),
-            listed => listed?,
-        };
+        let Some(claims) = claims else { return Ok(sets.into_iter().map(|(it, _)| it).collect()) };
         let uids: BTreeSet<&str> = owners.deleted.iter().filter_map(|it| metadata(it, "uid")).collect();
         let (mut found, mut known) = (Vec::new(), BTreeMap::new());
         for claim in claims {
-            let name = metadata(&claim, "name").unwrap_or_default();
+            let name = metadata(claim, "name").unwrap_or_default();
             // By name too: the controller may not have set the owner reference yet.
             let of_set = sets.iter().any(|(set, lost)| claim_ordinal(set, name).is_some_and(|it| lost.contains(&it)));
-            if metadata(&claim, "deletionTimestamp").is_none()
-                && (of_set || self.descends_from(&claim, &uids, &mut known).await?)
-            {
+            if of_set || self.descends_from(claim, &uids, &mut known).await? {
                 found.push(claim);
             }
         }

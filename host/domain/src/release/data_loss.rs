@@ -17,7 +17,14 @@ pub fn holds_data(gvk: &Gvk) -> bool {
     gvk.is_core("PersistentVolumeClaim") || gvk.is_core("Namespace") || gvk.is_definition()
 }
 
-/// Whether the garbage collector may delete PVCs along with an object of this kind. The PVCs of Pods are ephemeral.
+/// Whether a PVC has this object among its owners. The PVCs of Pods are ephemeral, and do not count.
+#[must_use]
+pub fn names_owner(claim: &Value, owner: &ObjectRef) -> bool {
+    let mut references = claim["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+    !owner.gvk.is_core("Pod") && references.any(|it| it["kind"] == *owner.gvk.kind && it["name"] == *owner.name)
+}
+
+/// Whether a controller may make an object of this kind the direct or indirect owner of PVCs.
 #[must_use]
 pub fn may_own_claims(gvk: &Gvk) -> bool {
     gvk.kind == "StatefulSet" || !(gvk.group.is_empty() || gvk.group.ends_with(".k8s.io") || order::is_known(&gvk.kind))
