@@ -114,6 +114,9 @@ impl Redactor {
 
     fn add_password(&self, text: &str) {
         self.add_texts([text]);
+        if !text.trim().contains('\n') {
+            self.add_texts(patterns::fragments(text));
+        }
         let word = text.trim();
         if WORD_BYTES.contains(&word.len()) && !["true", "false", "null"].contains(&word.to_lowercase().as_str()) {
             self.add(|known| &mut known.values, [word]);

@@ -114,7 +114,7 @@ impl SettingsSource {
             (Some(encoded), _) | (_, Some(encoded)) => {
                 let decoded = STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
                 decoded.ok_or_else(|| {
-                    self.failure(INVALID, &format!("key '{key}' is not UTF-8")).hint("store text in it")
+                    self.failure(INVALID, &format!("key '{key}' is not UTF-8")).hint("save it as UTF-8")
                 })?
             }
             (None, None) => {
@@ -135,6 +135,10 @@ impl SettingsSource {
             let line = problems.first().and_then(|it| it.line).map(|line| format!(" at line {line}"));
             invalid(&format!("is not valid YAML{}", line.unwrap_or_default()))
         })?;
+        if self.is_secret() && has_merged_entry(&document.value) {
+            let problem = format!("key '{}' has an entry without a space after its colon", self.key());
+            return Err(self.failure(INVALID, &problem).hint("write `name: value`, not `name:value`"));
+        }
         match document.value {
             Value::Object(map) if !map.is_empty() => Ok(Value::Object(map)),
             Value::Object(_) | Value::Null => Err(self.empty()),
@@ -183,6 +187,17 @@ pub fn merge_sources(sources: &[(&SettingsSource, Option<Value>)], inline: &Valu
         secret_paths.extend(source.is_secret().then_some(pointer));
     }
     Ok(MergedSettings { settings, secret_paths })
+}
+
+/// In `{password:abc}` the password is part of a key, which would be published.
+fn has_merged_entry(value: &Value) -> bool {
+    match value {
+        Value::Object(map) => {
+            map.iter().any(|(key, inner)| (inner.is_null() && key.contains(':')) || has_merged_entry(inner))
+        }
+        Value::Array(items) => items.iter().any(has_merged_entry),
+        _ => false,
+    }
 }
 
 fn leaf_paths(value: &Value, pointer: String, paths: &mut Vec<String>) {

@@ -150,12 +150,16 @@ impl Secrets {
             return text.to_owned();
         }
         let mut text = patterns::mask_private_keys(text);
+        let has_lines = text.contains('\n');
         for secret in &self.learnt {
             if text.contains(secret.as_str()) {
                 text = match secret.len() {
                     ..LEARNT_BYTES_MIN => patterns::mask_word(&text, secret),
                     _ => text.replace(secret.as_str(), REDACTED),
                 };
+            }
+            if has_lines && secret.len() >= LEARNT_BYTES_MIN {
+                patterns::mask_folded(&mut text, secret);
             }
         }
         let text = patterns::mask_base64(&text, |decoded| {
@@ -214,6 +218,12 @@ impl Secrets {
             }
             Value::Array(items) => items.iter_mut().for_each(|item| self.mask_elsewhere(item)),
             Value::String(text) if text != REDACTED => *text = self.mask_text(text),
+            Value::Number(number) => {
+                let digits = number.to_string();
+                if digits.len() >= LEARNT_BYTES_MIN && self.learnt.contains(&digits) {
+                    *value = REDACTED.into();
+                }
+            }
             _ => {}
         }
     }
@@ -253,7 +263,7 @@ fn longest_first(texts: BTreeSet<String>) -> Vec<String> {
     learnt
 }
 
-/// The forms in which a secret turns up elsewhere: as it stands, line by line, inside of a JSON text, and all of this
+/// The forms in which a secret turns up elsewhere: as it stands, line by line, quoted as JSON or YAML, and all of this
 /// for what it is the base64 of.
 pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
     let mut plain = |text: &str| {
@@ -266,6 +276,9 @@ pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
             if part.bytes().any(|byte| matches!(byte, b'"' | b'\\') || byte.is_ascii_control()) {
                 let quoted = Value::String(part.to_owned()).to_string();
                 act(quoted.get(1..quoted.len() - 1).unwrap_or(part));
+            }
+            if part.contains('\'') {
+                act(&part.replace('\'', "''"));
             }
         }
     };

@@ -76,3 +76,31 @@ pub(crate) fn mask_word(text: &str, word: &str) -> String {
     }
     masked + &text[copied..]
 }
+
+/// Masks a secret that YAML has folded: some of its spaces became a line break with indentation.
+pub(crate) fn mask_folded(text: &mut String, secret: &str) {
+    let Some((first, others)) = secret.split_once(' ').filter(|(first, _)| !first.is_empty()) else { return };
+    let mut from = 0;
+    while let Some(start) = text[from..].find(first).map(|at| from + at) {
+        from = start + first.len();
+        let rest = others.split_whitespace().try_fold(&text[from..], |rest, word| {
+            rest.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix(word)
+        });
+        if let Some(end) = rest.map(|rest| text.len() - rest.len()).filter(|end| *end > from) {
+            text.replace_range(start..end, REDACTED);
+            from = start + REDACTED.len();
+        }
+    }
+}
+
+/// The parts of a password that a parser may quote after it took the punctuation for syntax, as in `*alias` or `{key: x}`.
+/// Plain words do not count, since the password may be a URL or a sentence.
+pub(crate) fn fragments(password: &str) -> impl Iterator<Item = &str> {
+    let is_punctuation = |c: char| !c.is_alphanumeric();
+    let is_random = |part: &&str| {
+        let mut tail = part.chars().skip(1);
+        part.contains(char::is_alphabetic) && tail.any(|c| c.is_numeric() || c.is_uppercase())
+    };
+    let parts = password.split(is_punctuation).filter(is_random);
+    parts.chain([password.trim_matches(is_punctuation)]).filter(move |part| part.len() < password.len())
+}

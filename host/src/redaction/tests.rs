@@ -42,6 +42,30 @@ fn short_passwords_are_masked_as_words_and_names_stay_readable() {
 }
 
 #[test]
+fn a_password_is_masked_after_a_parser_or_an_encoder_has_changed_its_punctuation() {
+    for (password, text, expected) in [
+        ("*lowercase", "unknown anchor 'lowercase' referenced", "unknown anchor '(redacted)' referenced"),
+        ("{Canary0009: x}", "got &{map[Canary0009:x]}", "got &{map[(redacted):x]}"),
+        ("xx{{ZebraCanary}}yy", r#"function "ZebraCanary" not defined"#, r#"function "(redacted)" not defined"#),
+        ("!it's-mine", "a: '!it''s-mine'", "a: '(redacted)'"),
+        ("one two three four", "one: one two\n  three four\nb: one two", "one: (redacted)\nb: one two"),
+        ("postgres://u:p@database.internal", "postgres database internal", "postgres database internal"),
+    ] {
+        let redactor = Redactor::default();
+        redactor.add_settings(&json!({"password": password}), None);
+        assert_eq!(redacted(&redactor, text), expected);
+    }
+}
+
+#[test]
+fn a_numeric_password_is_masked_as_a_number() {
+    let redactor = Redactor::default();
+    redactor.add_settings(&json!({"password": "9876543210", "token": "8080"}), None);
+    let (_, shown) = redactor.secrets().mask_objects(None, Some(&json!({"value": 9_876_543_210_u64, "port": 8080})));
+    assert_eq!(shown.unwrap(), json!({"value": REDACTED, "port": 8080}));
+}
+
+#[test]
 fn a_flood_of_secrets_is_bounded_and_displaces_no_setting() {
     let redactor = Redactor::default();
     redactor.add_settings(&json!({"password": "the-setting"}), None);

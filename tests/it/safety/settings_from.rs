@@ -1,6 +1,7 @@
 //! `spec.settingsFrom`: merging, watching, freezing and admission.
 
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
+use base64::prelude::*;
 use serde_json::{Value, json};
 
 use crate::operator::admission::{guard, unguard};
@@ -38,6 +39,14 @@ fn a_bad_source_is_an_error_that_does_not_quote_it() {
         let error = merged(&[entry], &json!({"n": 1})).unwrap_err();
         assert!(error.contains(why) && !error.contains("hidden"), "{error}");
     }
+}
+
+#[test]
+fn a_password_that_a_missing_space_made_a_key_is_refused() {
+    let source: SettingsSource = serde_json::from_value(json!({"kind": "Secret", "name": "a"})).unwrap();
+    let secret = json!({"data": {"values.yaml": BASE64_STANDARD.encode("a: {password:hidden, b: c}")}});
+    let error = format!("{:?}", merge_sources(&[(&source, Some(secret))], &json!({})).err().unwrap());
+    assert!(error.contains("without a space") && !error.contains("hidden"), "{error}");
 }
 
 async fn create_secret(stage: &Stage, values: &str) {
