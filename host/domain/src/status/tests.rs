@@ -597,7 +597,7 @@ fn suspension_and_deletion_outrank_all_else() {
             &[
                 "Degraded | x is off | the application goes on by itself when the requirements are met",
                 "generation 1 version 1.0.0 deletion -",
-                "Installed=True Installed",
+                "Installed=True Installed | ",
             ],
         ),
         (
@@ -606,7 +606,7 @@ fn suspension_and_deletion_outrank_all_else() {
             &[
                 "Degraded | it broke; cause: x is off | mend it",
                 "generation 1 version 1.0.0 deletion -",
-                "Installed=True Installed",
+                "Installed=True Installed | ",
             ],
         ),
         (
