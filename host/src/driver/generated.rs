@@ -8,7 +8,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
 use barbless_domain::request::{KEEP_SECRETS, ROTATE_SECRETS};
-use barbless_template::ReleaseState;
+use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -67,6 +67,22 @@ pub(super) async fn load(
         identity.rotations = requests;
     }
     Ok(state)
+}
+
+/// Refuses a rollback that would bring back a rotated value. It may have leaked, and the database has the new one.
+pub(super) fn check_rollback(history: &[Record], revision: u32) -> Result<(), Failure> {
+    let Some(target) = history.iter().find(|it| it.revision == revision) else { return Ok(()) };
+    let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+    let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
+        identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
+    };
+    let (current, earlier) = (values(deployed.and_then(Record::identity)), values(target.identity()));
+    let secrets = target.objects.iter().filter(|it| it.target.gvk.is_core("Secret"));
+    let restored: BTreeSet<String> = secrets
+        .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))
+        .collect();
+    let rotated = Vec::from_iter(current.rotated_since(&earlier).filter(|key| restored.contains(*key)));
+    if rotated.is_empty() { Ok(()) } else { Err(rendering::rotated_since(revision, &rotated)) }
 }
 
 async fn annotations(context: &Context) -> Result<BTreeMap<String, String>, Failure> {

@@ -47,6 +47,9 @@ pub(super) async fn roll_back(
     if history.last().is_some_and(done) {
         return Answer::Done;
     }
+    if let Err(failure) = super::generated::check_rollback(&history, revision) {
+        return Answer::Refused(failure);
+    }
     let decisions = Decisions { take_over: false, field_conflicts };
     release::roll_back(context, &history, revision, decisions, token).await
 }

@@ -85,8 +85,7 @@ pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState
         |entry: &Entry| !state.frozen && entry.field_names().any(|field| cluster.missed(field) && deployed.has(field));
     let stored = state.values.entries.iter().filter(|entry| !is_deleted(entry)).cloned().collect();
     let (mut assigned, mut unused) = matching::assign(&locations.calls, stored);
-    // A value that somebody replaced in the cluster must not come back.
-    unused.retain(|entry| !entry.is_replaced(|field| cluster.found(field)));
+    unused.retain_mut(|entry| entry.follow_edit(|field| cluster.found(field)));
     let missing: Vec<_> =
         locations.calls.iter().filter(|call| !assigned.contains_key(&call.path) && !is_deleted(call)).collect();
     assigned.extend(import::values(&renderer, &cluster, state, &locations, &missing)?);
@@ -108,7 +107,10 @@ pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState
     }
     let new = entries.iter().filter(|entry| !assigned.contains_key(&entry.path));
     let new_secret_keys = new.flat_map(Entry::field_names).filter_map(Field::secret_key).collect();
-    let values = GeneratedValues::new(locations.salt, entries, unused);
+    let rotated = locations.calls.iter().filter(|call| is_deleted(call) && !assigned.contains_key(&call.path));
+    let mut values = GeneratedValues::new(locations.salt, entries, unused);
+    values.rotations.clone_from(&state.values.rotations);
+    values.count_rotations(rotated);
     Ok(ReleaseRender { lookup_mask: lookup.mask_for(&rendered), rendered, values, new_secret_keys })
 }
 

@@ -11,7 +11,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
 use serde_json::{Value, json};
 
-use crate::operator::{Operating, Stage, eventually, plain};
+use crate::operator::{Operating, Stage, condition, eventually, plain};
 use crate::release::site::{pack, unpack};
 use crate::world::{World, nothing, package, root};
 
@@ -127,6 +127,7 @@ async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest
     let (stage, operator) = install(&without_hooks()).await;
     set_word(&stage, "one").await;
     let first = secrets(&stage).await;
+    let unrotated = stage.cluster.latest_release(&stage.id("app")).await.unwrap().unwrap().revision;
     delete(&stage, "secrets/kept").await;
     delete(&stage, "secrets/plain").await;
     set_word(&stage, "two").await;
@@ -138,6 +139,12 @@ async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest
     let rotated = async || Some(secrets(&stage).await["plain"]["a"].take()).filter(|it| *it != first["plain"]["a"]);
     expected["plain"]["a"] = eventually("a new password", async || rotated().await.ok_or_else(String::new)).await;
     set_word(&stage, "three").await;
+    assert_eq!(secrets(&stage).await, expected);
+
+    stage.cluster.annotate_application(&stage.id("app"), ROLLBACK_TO, Some(&unrotated.to_string())).await.unwrap();
+    let is_refused = |it: &Value| condition(it, "RequestsAccepted") == "False/RollbackUndoesRotation";
+    let status = stage.until("app", "refusing", is_refused).await["status"].to_string();
+    assert!(status.contains("rotated since: kept/a, plain/a"), "{status}");
     assert_eq!(secrets(&stage).await, expected);
     operator.stop().await;
 }

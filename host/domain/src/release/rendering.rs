@@ -73,6 +73,14 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
     secret_data(manifest).into_iter().filter(|(key, wanted)| differs(key, wanted)).map(|(key, _)| key).collect()
 }
 
+/// The refusal of a rollback that would bring back the retired values of these `SECRET/KEY` entries.
+#[must_use]
+pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
+    let message = format!("revision {revision} has values that were rotated since: {}", entries.join(", "));
+    Failure::new("RollbackUndoesRotation", message)
+        .hint("set the version and the settings of that revision instead, which keeps the current values")
+}
+
 /// The failure of a render that would overwrite these `SECRET/KEY` entries although no record has their values.
 #[must_use]
 pub fn values_lost(entries: &[String], import_was_tried: bool) -> Failure {

@@ -1,6 +1,6 @@
 //! Pairs the calls of a render with stored values.
 //!
-//! A call gets a value only if they share a field. The call path and the label decide between several values of one field.
+//! A call gets a value only if they share a field. The call path, the loop items and the label decide between several values of one field.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -38,18 +38,22 @@ pub(super) fn assign(calls: &[Entry], stored: Vec<Entry>) -> (BTreeMap<String, E
 struct Score {
     same_landings_in_secrets: usize,
     same_landings: usize,
+    same_traits: usize,
     same_path: bool,
     same_loops: bool,
 }
 
 fn score(call: &Entry, entry: &Entry, new: &Index<'_>, old: &Index<'_>) -> Option<Score> {
-    let (same_path, same_loops) = (call.path == entry.path, call.loops == entry.loops);
+    let common = |(ours, theirs): (&Vec<u32>, &Vec<u32>)| ours.iter().filter(|it| theirs.contains(it)).count();
+    let traits = Vec::from_iter(call.traits.iter().zip(&entry.traits).map(common));
+    let same_items = !traits.contains(&0);
+    let (same_path, same_loops) = (same_items && call.path == entry.path, same_items && call.loops == entry.loops);
     if call.function != entry.function {
         return None;
     }
     let is_unused = call.landings().is_empty() && entry.landings().is_empty();
     if is_unused || call.fields.is_none() || entry.fields.is_none() {
-        return (same_path && !entry.dormant).then(Score::default);
+        return (call.path == entry.path && !entry.dormant).then(Score::default);
     }
     let before: BTreeMap<&Field, &Landing> = entry.landings().iter().map(|it| (&it.field, it)).collect();
     let shared: Vec<(&Landing, &Landing)> =
@@ -68,6 +72,7 @@ fn score(call: &Entry, entry: &Entry, new: &Index<'_>, old: &Index<'_>) -> Optio
     (shared.iter().any(corresponds) && !moves).then(|| Score {
         same_landings_in_secrets: same.clone().filter(|(now, _)| now.field.is_secret()).count(),
         same_landings: same.count(),
+        same_traits: traits.iter().sum(),
         same_path,
         same_loops,
     })

@@ -7,6 +7,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{funcs::crypto::hex, parse::ast::Tree, string::ByteString, value::Value};
 
+/// String fields of one loop item that are compared.
+const TRAITS_MAX: usize = 16;
+
 /// One step on the way to a call.
 pub(crate) enum Frame {
     /// A position in a template.
@@ -29,21 +32,39 @@ impl Frame {
                 let ordinal = before.find_iter(context).count() as u64;
                 digest([template.as_bytes(), context, &ordinal.to_le_bytes()])
             }
-            Self::Loop { key, item } => {
-                let name = match (key, item) {
-                    (Value::Str(_), _) => scalar(key),
-                    (_, Value::Map(map)) => {
-                        let pairs = map.pairs();
-                        let known =
-                            ["name", "username", "user", "id", "key"].into_iter().filter_map(|key| map.get(key));
-                        let others = pairs.into_iter().filter(|(key, _)| key.to_lowercase().ends_with("name"));
-                        known.chain(others.map(|(_, value)| value)).find_map(|value| scalar(&value))
-                    }
-                    _ => scalar(item),
-                };
-                digest([name.or_else(|| scalar(key)).unwrap_or_default()])
-            }
+            Self::Loop { key, item } => match item_name(key, item) {
+                Some(name) => digest([name]),
+                None if !self.traits().is_empty() => digest([""]),
+                None => digest([scalar(key).unwrap_or_default()]),
+            },
         }
+    }
+
+    /// Checksums of the string fields of a loop item that has no name. Unlike its position, most of them survive an edit.
+    pub(super) fn traits(&self) -> Vec<u32> {
+        let Self::Loop { key, item: item @ Value::Map(map) } = self else { return Vec::new() };
+        if item_name(key, item).is_some() {
+            return Vec::new();
+        }
+        let checksum = |(key, value): (_, Value)| {
+            let text = scalar(&value).filter(|_| matches!(value, Value::Str(_)))?;
+            let [a, b, c, d, ..] = digest([format!("{key}"), text]);
+            Some(u32::from_le_bytes([a, b, c, d]))
+        };
+        map.pairs().into_iter().filter_map(checksum).take(TRAITS_MAX).collect()
+    }
+}
+
+fn item_name(key: &Value, item: &Value) -> Option<String> {
+    match (key, item) {
+        (Value::Str(_), _) => scalar(key),
+        (_, Value::Map(map)) => {
+            let pairs = map.pairs();
+            let known = ["name", "username", "user", "id", "key"].into_iter().filter_map(|key| map.get(key));
+            let others = pairs.into_iter().filter(|(key, _)| key.to_lowercase().ends_with("name"));
+            known.chain(others.map(|(_, value)| value)).find_map(|value| scalar(&value))
+        }
+        _ => scalar(item),
     }
 }
 

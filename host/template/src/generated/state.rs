@@ -1,6 +1,9 @@
 //! The stored form of generated values.
 
-use std::fmt;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +21,9 @@ pub struct GeneratedValues {
     /// The seed of placeholders. It is fixed, so that the same templates always lead to the same fields.
     pub(super) salt: Option<[u8; 32]>,
     pub(super) entries: Vec<Entry>,
+    /// How often each `SECRET/KEY` was rotated.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) rotations: BTreeMap<String, u32>,
 }
 
 /// One call of a generating function, and its result.
@@ -29,6 +35,9 @@ pub(crate) struct Entry {
     pub(super) path: String,
     /// Digest of the loop items alone.
     pub(super) loops: String,
+    /// For each loop item that has no name, the checksums of its string fields.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) traits: Vec<Vec<u32>>,
     /// Digest of all arguments; unknown for an imported value.
     pub(super) arguments: Option<String>,
     pub(super) value: Output,
@@ -68,7 +77,7 @@ impl GeneratedValues {
                 entries.push(entry);
             }
         }
-        Self { salt: (!entries.is_empty()).then_some(salt), entries }
+        Self { salt: (!entries.is_empty()).then_some(salt), entries, rotations: BTreeMap::new() }
     }
 
     /// Whether there are none.
@@ -94,12 +103,26 @@ impl GeneratedValues {
     /// Forgets the values of a Secret, or of one of its keys, so that the next render generates new ones. Returns whether
     /// there were any. Values that the templates read with `lookup` do not count.
     pub fn rotate(&mut self, secret: &str, key: Option<&str>) -> bool {
-        let before = self.entries.len();
-        self.entries.retain(|entry| {
+        let is_named = |entry: &mut Entry| {
             let mut keys = entry.field_names().filter_map(Field::secret_key);
-            entry.dormant || !keys.any(|found| found.0 == secret && key.is_none_or(|key| found.1 == key))
-        });
-        self.entries.len() < before
+            !entry.dormant && keys.any(|found| found.0 == secret && key.is_none_or(|key| found.1 == key))
+        };
+        let rotated = Vec::from_iter(self.entries.extract_if(.., is_named));
+        self.count_rotations(&rotated);
+        !rotated.is_empty()
+    }
+
+    pub(super) fn count_rotations<'a>(&mut self, entries: impl IntoIterator<Item = &'a Entry>) {
+        let keys = entries.into_iter().flat_map(Entry::field_names).filter_map(Field::secret_key);
+        for (secret, key) in BTreeSet::from_iter(keys) {
+            let count = self.rotations.entry(format!("{secret}/{key}")).or_default();
+            *count = count.saturating_add(1);
+        }
+    }
+
+    /// The `SECRET/KEY` entries that were rotated after an earlier state, by [`Self::rotate`] or by deleting the Secret.
+    pub fn rotated_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a str> {
+        self.rotations.iter().filter(|(key, count)| earlier.rotations.get(*key) < Some(count)).map(|(key, _)| &**key)
     }
 }
 
@@ -118,10 +141,21 @@ impl Entry {
         self.landings().iter().map(|landing| &landing.field)
     }
 
-    /// Whether a field that contained the value now contains something else.
-    pub(super) fn is_replaced(&self, live: impl Fn(&Field) -> Option<String>) -> bool {
-        let mut texts = self.landings().iter().filter(|it| it.verbatim).filter_map(|it| live(&it.field));
-        texts.any(|text| self.value.position_in(&text).is_none())
+    /// Follows an edit in the cluster, so that the old value cannot come back. A Secret key that held just the value gives
+    /// the new one. Returns false if the value was replaced in another way, and has to be forgotten.
+    pub(super) fn follow_edit(&mut self, live: impl Fn(&Field) -> Option<String>) -> bool {
+        let texts = self.landings().iter().filter(|it| it.verbatim).filter_map(|it| Some((it, live(&it.field)?)));
+        let edits = Vec::from_iter(texts.filter(|(_, text)| self.value.position_in(text).is_none()));
+        let is_whole = |(landing, text): &&(&Landing, String)| {
+            landing.field.is_secret() && landing.label.is_empty() && !text.is_empty() && !text.contains('\n')
+        };
+        let is_string =
+            ["randAlpha", "randAscii", "randNumeric", "uuidv4"].iter().any(|it| self.function.starts_with(it));
+        match edits.iter().find(is_whole).filter(|_| is_string) {
+            Some((_, text)) => self.value = Output::Text(text.clone()),
+            None => return edits.is_empty(),
+        }
+        true
     }
 }
 

@@ -184,6 +184,32 @@ fn a_mask_repeats_a_render_unless_somebody_edited_the_secret() {
 }
 
 #[test]
+fn an_edited_password_comes_back_with_its_secret() {
+    let optional = secret("s", r#"a: {{ include "kept" . }}"#);
+    let mut release = FakeRelease::new(&[KEPT, "{{ if .Values.on }}", &optional, "{{ end }}"].concat());
+    release.deploy(&json!({"on": true}));
+    release.live[0]["data"]["a"] = "bWluZQ==".into();
+    for on in [true, true, false, true] {
+        release.deploy(&json!({"on": on}));
+    }
+    assert_eq!(release.get("s", "a"), "mine");
+}
+
+#[test]
+fn both_kinds_of_rotation_are_counted() {
+    let template = [KEPT, &secret("s", r#"a: {{ include "kept" . }}"#), &secret("t", "b: {{ uuidv4 }}")].concat();
+    let mut release = FakeRelease::new(&template);
+    let first = release.deploy(&json!({})).values;
+    assert_eq!(release.deploy(&json!({})).values.rotated_since(&first).count(), 0);
+    release.live.clear();
+    let second = release.deploy(&json!({})).values;
+    assert!(release.state.values.rotate("t", None));
+    let third = release.deploy(&json!({})).values;
+    assert_eq!(Vec::from_iter(third.rotated_since(&first)), ["s/a", "t/b"]);
+    assert_eq!(Vec::from_iter(third.rotated_since(&second)), ["t/b"]);
+}
+
+#[test]
 fn only_output_that_depends_on_the_seed_counts_as_predictable() {
     for (template, expected) in [
         (secret("s", "a: {{ randAlpha 9 }}"), true),

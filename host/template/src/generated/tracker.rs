@@ -144,7 +144,8 @@ fn generate(call: &mut Call<'_, '_>, function: &Function, args: &[Value]) -> Ans
     if let (Some(tracker), Some(value)) = (&mut call.run.tracker, Output::of(&result)) {
         let function = if is_primitive(function.name) { words.join(" ") } else { function.name.to_owned() };
         let arguments = Some(arguments);
-        tracker.calls.push(Entry { function, path, loops, arguments, value, fields: None, dormant: false });
+        let traits = tracker.frames.iter().map(Frame::traits).filter(|it| !it.is_empty()).collect();
+        tracker.calls.push(Entry { function, path, loops, traits, arguments, value, fields: None, dormant: false });
     }
     Ok(result)
 }

@@ -104,6 +104,25 @@ fn observe(release: &FakeRelease) -> BTreeMap<String, String> {
 
 proptest! {
     #[test]
+    fn loop_items_without_a_name_keep_their_values_in_a_shared_file(
+        sizes in prop::collection::vec(0..2_u8, 18),
+        lists in prop::collection::vec(sample::subsequence(&USERS, 0..=3).prop_shuffle(), 1..6),
+    ) {
+        let line = "{{ range .Values.dbs }}{{ .database }} size={{ .size }} pass={{ randAlpha 16 }};{{ end }}";
+        let mut release = FakeRelease::new(&secret("s", &format!("file: '{line}'")));
+        let (mut expected, mut sizes) = (BTreeMap::new(), sizes.into_iter());
+        for list in [USERS[..2].to_vec()].into_iter().chain(lists) {
+            let dbs = Vec::from_iter(list.iter().map(|name| json!({"database": name, "size": sizes.next()})));
+            release.deploy(&json!({"dbs": dbs}));
+            for (name, entry) in list.into_iter().zip(release.get("s", "file").split(';')) {
+                let password = entry.rsplit_once('=').unwrap().1.to_owned();
+                prop_assert_eq!(&*expected.entry(name).or_insert_with(|| password.clone()), &password);
+                prop_assert_eq!(expected.values().filter(|it| **it == password).count(), 1);
+            }
+        }
+    }
+
+    #[test]
     fn a_field_keeps_its_value_until_it_is_rotated_and_no_other_field_gets_it(
         slots in prop::collection::vec(slot(), SLOTS),
         first in version(),
