@@ -96,8 +96,11 @@ impl Cluster {
         let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
         let vouched: BTreeSet<_> =
             deployed.into_iter().flat_map(Record::inventory).map(|it| hook_identity(&it.target)).collect();
+        // An uninstall neither adopts nor deletes a kept object, but must see it to leave its Namespace.
+        let is_uninstalling = history.last().is_some_and(|it| it.status == ReleaseStatus::Uninstalling);
         let items = Record::inventory_of(history).into_iter().map(|item| {
-            let is_vouched = item.shared || vouched.contains(&hook_identity(&item.target));
+            let is_vouched =
+                item.shared || (item.keep && is_uninstalling) || vouched.contains(&hook_identity(&item.target));
             self.current_item(application, item, is_vouched).boxed()
         });
         let items: Vec<_> = futures::stream::iter(Vec::from_iter(items)).buffered(PARALLEL).try_collect().await?;

@@ -90,3 +90,29 @@ async fn one_that_an_old_revision_had_when_an_uninstall_is_retried() {
     assert_eq!(stage.config_map("web-config").await, Value::Null);
     assert_untouched(&stage, "optional").await;
 }
+
+#[tokio::test]
+async fn a_kept_one_that_lost_its_label_holds_its_namespace_when_an_uninstall_is_retried() {
+    let stage = Stage::new().await;
+    let extra = format!("{}-extra", stage.api.namespace());
+    let permissions = json!([
+        {"apiGroups": [""], "kinds": ["Namespace"], "verbs": ["apply"], "cluster": true},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "namespaces": [extra]},
+    ]);
+    stage.configure(&json!({}), &json!([{"packages": ["*"], "permissions": permissions}]));
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": extra}});
+    let metadata = json!({"name": "kept", "namespace": extra, "annotations": {"helm.sh/resource-policy": "keep"}});
+    let kept = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/extra.yaml", &format!("{namespace}\n---\n{kept}")));
+    let (_operator, forbidden) = forbidding(&stage, "DELETE").await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    let path = format!("/api/v1/namespaces/{extra}/configmaps/kept");
+    stage.request("PATCH", &path, &json!({"metadata": {"labels": null}})).await.unwrap();
+
+    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
+    stage.fails_with("web", "Forbidden").await;
+    forbidden.store(false, SeqCst);
+    stage.until("web", "gone", Value::is_null).await;
+    assert_eq!(stage.api.writes().iter().find(|it| it.verb == "delete" && it.resource == "namespaces"), None);
+}
