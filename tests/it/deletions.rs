@@ -13,6 +13,8 @@ use axum::response::Response;
 
 /// Names the file to which a process appends its creations and deletions.
 pub(crate) const LOG: &str = "BARBLESS_DELETION_LOG";
+/// Set to delay each response to the test itself, so that the program finishes its work before the test ends.
+pub(crate) const SLOW_OBSERVER: &str = "BARBLESS_SLOW_OBSERVER";
 const CREATED: &str = "created ";
 const DELETED: &str = "deleted ";
 
@@ -57,6 +59,23 @@ pub(crate) fn record(router: axum::Router, test: String, log: Option<PathBuf>) -
             response
         }
     }))
+}
+
+/// The API as the test itself sees it.
+pub(crate) fn observed(router: axum::Router) -> axum::Router {
+    if std::env::var_os(SLOW_OBSERVER).is_none() {
+        return router;
+    }
+    router.layer(from_fn(async |request: Request, next: Next| {
+        let response = next.run(request).await;
+        tokio::time::sleep(std::time::Duration::from_millis(400)).await;
+        response
+    }))
+}
+
+/// Adds the log of another run without faults to what this process did.
+pub(crate) fn add_fault_free(log: &Path) {
+    FAULT_FREE.lock().unwrap().extend(std::fs::read_to_string(log).unwrap().lines().map(str::to_owned));
 }
 
 /// The deletions in a log of objects that the tests of this process kept.

@@ -106,7 +106,7 @@ impl Target {
 
     /// A client whose namespace is that of the test.
     pub(crate) fn client(&self) -> kube::Client {
-        barbless::app::client_by(self.router(), self.namespace())
+        barbless::app::client_by(deletions::observed(self.router()), self.namespace())
     }
 
     /// What was asked, oldest first. What was answered and not heard is left out: it was asked again.

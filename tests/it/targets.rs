@@ -158,12 +158,28 @@ fn under_faults(tests: &[&String], seed: u64) -> Came {
     let mut passed = passed.saturating_sub(usize::from(output.contains(&format!("test {MADE_ONCE} ... ok"))));
     // Which request a fault hits depends on what runs beside, and some tests count milliseconds.
     let second_try = again(&output, &variables, &mut passed, &mut failed);
-    let deleted = deletions::unexpected(log.path());
+    let deleted = deleted_only_under_faults(log.path());
     for line in &deleted {
         say(&format!("deleted only under faults: {line}\n"));
     }
     let is_bad = failed > 0 || passed < tests.len() || !deleted.is_empty();
     Came { words: format!("{passed} passed{second_try}, {failed} failed"), is_bad }
+}
+
+/// A test can end before a deletion that was about to follow. So the suspects run once more, without faults and with a slow
+/// observer, to see what they really keep. The run under faults is not repeated.
+fn deleted_only_under_faults(log: &std::path::Path) -> BTreeSet<String> {
+    let suspects = deletions::unexpected(log);
+    let tests: BTreeSet<&str> = suspects.iter().filter_map(|line| line.split(' ').next()).collect();
+    let baseline = tempfile::NamedTempFile::new().unwrap();
+    let variables = [
+        (TARGET, "devcluster".to_owned()),
+        (deletions::LOG, baseline.path().display().to_string()),
+        (deletions::SLOW_OBSERVER, "1".to_owned()),
+    ];
+    pass(tests, &[], &variables);
+    deletions::add_fault_free(baseline.path());
+    deletions::unexpected(log)
 }
 
 /// Gives what has failed one more try, alone; what fails then, fails. What is said of it.

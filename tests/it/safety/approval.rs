@@ -221,6 +221,7 @@ async fn a_resumed_application_keeps_a_pre_install_pvc_that_is_annotated() {
     let keep = json!({"metadata": {"annotations": {"helm.sh/resource-policy": "keep"}}});
     stage.send("PATCH", "api/v1", "persistentvolumeclaims/data", &keep).await.unwrap();
     stage.shows("web", "word", json!("hello")).await;
+    applied(&stage).await;
     assert_eq!(uid().await, before);
 }
 
