@@ -13,14 +13,14 @@ replicaCount: 2
 # Look after the Applications of this namespace only; of all if empty.
 watchNamespace: ""
 
-# The OperatorConfiguration (docs/operator.md). Changes need no restart. Without a grant no hook may touch the cluster.
+# The OperatorConfiguration (docs/operating/operator.md). Changes need no restart. Without a grant no hook may touch the cluster.
 config:
   platform: {}
   grants: []
-  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval (docs/deletion.md).
+  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval (docs/operating/deletion.md).
   unattendedDeletion: false
 
-# The modules and global hooks of the platform (docs/modules.md). They need grants with `modules` in `config.grants`.
+# The modules and global hooks of the platform (docs/operating/modules.md). They need grants with `modules` in `config.grants`.
 modules:
   enabled: false
   # The folder with modules/ and global-hooks/, read at the start. Modules that it no longer has are removed.
@@ -33,7 +33,7 @@ modules:
   namespace: ""
   createNamespace: true
 
-# Custom health checks, as the data of argocd-cm (docs/health.md). A change restarts the operator.
+# Custom health checks, as the data of argocd-cm (docs/operating/health.md). A change restarts the operator.
 healthChecks: {}
 
 log:

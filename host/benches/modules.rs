@@ -1,6 +1,6 @@
 //! `barbless operator` as a process, with hundreds of modules on a development cluster.
 //!
-//! `cargo bench --bench modules [-- --modules 50,200,400]`; `docs/benchmarks.md` says what each column means. Needs Linux.
+//! `cargo bench --bench modules [-- --modules 50,200,400]`; `docs/reference/benchmarks.md` says what each column means. Needs Linux.
 #![expect(clippy::unwrap_used, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 

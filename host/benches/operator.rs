@@ -1,6 +1,6 @@
 //! `barbless operator` as a process, with hundreds of applications on a real API server.
 //!
-//! `cargo bench --bench operator [-- --applications 50,500,2000] [-- --idle SECONDS]`; `docs/benchmarks.md` says what each
+//! `cargo bench --bench operator [-- --applications 50,500,2000] [-- --idle SECONDS]`; `docs/reference/benchmarks.md` says what each
 //! column means. Needs what `tests/envtest/build` builds, and Linux.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]

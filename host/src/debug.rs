@@ -247,7 +247,7 @@ fn refusal(error: barbless_cluster::Error) -> Report {
         }
         (_, Some(400)) => report.exit(Exit::Usage),
         (_, Some(401 | 403)) => {
-            report.hint("docs/debugging.md lists the permissions of each command").exit(Exit::Denied)
+            report.hint("docs/operating/debugging.md lists the permissions of each command").exit(Exit::Denied)
         }
         (_, Some(_)) => report,
         (_, None) => report.hint("check the cluster with kubectl cluster-info"),

@@ -1,4 +1,4 @@
-//! What release 0.1.0 stored and offered still works. See `docs/compatibility.md`.
+//! What release 0.1.0 stored and offered still works. See `docs/reference/compatibility.md`.
 
 mod interfaces;
 #[path = "../compat/0.1.0/library.rs"]

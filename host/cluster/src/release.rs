@@ -338,7 +338,7 @@ impl ReleaseError {
             }
             Self::FieldConflict { .. } => Some(
                 "let the other manager give up the fields, leave them out of the templates, or decide with the annotation \
-                     packages.deckhouse.io/field-conflicts of the Application (docs/releases.md)",
+                     packages.deckhouse.io/field-conflicts of the Application (docs/operating/releases.md)",
             ),
             Self::Immutable { .. } => Some(
                 "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and made \

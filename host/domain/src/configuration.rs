@@ -207,7 +207,7 @@ impl Reading<'_> {
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
         let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
         self.problems.push(problem.hint(format!(
-            "the file has `kind: {KIND}`, `platform`, `grants` and `unattendedDeletion`: see docs/operator.md"
+            "the file has `kind: {KIND}`, `platform`, `grants` and `unattendedDeletion`: see docs/operating/operator.md"
         )));
     }
 }

@@ -157,7 +157,7 @@ impl Layer {
                 continue;
             }
             let program = engine(language).compile(&source, libraries).map_err(|why| {
-                ConfigError::new(&origin, why, "correct the check; docs/health.md describes what it may use")
+                ConfigError::new(&origin, why, "correct the check; docs/operating/health.md describes what it may use")
             })?;
             let check = Arc::new(Custom { origin, language, program });
             if wildcard::is_pattern(&key) {

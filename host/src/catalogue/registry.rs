@@ -1,5 +1,5 @@
 //! Reads from an OCI registry that may be hostile: every answer is bounded in bytes and time, and every address that the
-//! registry names is checked. Why this is not `oci-client`: docs/decisions/0012-registries-are-not-trusted.md.
+//! registry names is checked. Why this is not `oci-client`: docs/internals/decisions/0012-registries-are-not-trusted.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

@@ -2,7 +2,7 @@
 //!
 //! A value belongs to the fields in which it landed. The templates first run with placeholders, to find the fields of each
 //! call ([`locate`]). Calls are then paired with the stored values of those fields ([`matching`]), and the templates run
-//! again. Templates that generate nothing run once. See docs/decisions/0006.
+//! again. Templates that generate nothing run once. See docs/internals/decisions/0006.
 
 mod fields;
 mod import;

@@ -1,4 +1,4 @@
-//! Generated values and hook values through the life of a release, and `docs/backup.md`.
+//! Generated values and hook values through the life of a release, and `docs/operating/backup.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -217,7 +217,7 @@ async fn a_certificate_is_renewed_without_any_change() {
 
 /// Runs the commands of one section of the guide.
 async fn follow_guide(stage: &Stage, heading: &str) {
-    let guide = std::fs::read_to_string(root().join("docs/backup.md")).unwrap();
+    let guide = std::fs::read_to_string(root().join("docs/operating/backup.md")).unwrap();
     let section = guide.split_once(&format!("## {heading}\n")).unwrap().1;
     let script = section.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
     let _server = stage.serve(stage.api.router()).await;

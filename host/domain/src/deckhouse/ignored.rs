@@ -97,7 +97,7 @@ pub fn conditions(package: &Package) -> Vec<StatusCondition> {
     let mut conditions = Vec::new();
     if let Some(names) = listed(hooks(package)) {
         let message = format!(
-            "these hooks do not run because they are not WebAssembly components: {names} (see docs/deckhouse.md)"
+            "these hooks do not run because they are not WebAssembly components: {names} (see docs/authoring/deckhouse.md)"
         );
         conditions.push(condition("HooksIgnored", "NotWebAssembly", message));
     }

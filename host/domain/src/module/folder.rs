@@ -91,7 +91,7 @@ impl Folder {
                 let problem = Problem::new("EnabledScript", &file, "", "is never run: only WebAssembly components are");
                 problems.push(problem.hint(format!(
                     "set `{key}Enabled: false` and enable the module with a ModuleConfig, or replace the script with \
-                     #[check_enabled] (docs/writing-modules.md)"
+                     #[check_enabled] (docs/authoring/modules.md)"
                 )));
             }
             modules.push((module, Arc::new(package)));

@@ -3,7 +3,7 @@
 //! [`Directives::read`] is strict and is asked when a plan is made: a word that nobody knows is a mistake of the author
 //! and is said at once. [`Directives::of`] is lenient and is asked of objects that are in the cluster or in a record
 //! already. Names and defaults are those of nelm 1.30 (`NELM-ANNOTATIONS`), except where a decision says otherwise
-//! (`docs/decisions/0005-release-plan.md`).
+//! (`docs/internals/decisions/0005-release-plan.md`).
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Certificates: `genCA`, `genSelfSignedCert`, `genSignedCert` and their relatives.
 //!
 //! Keys come from the seed and signatures are deterministic, so the same input gives the same certificate
-//! (docs/decisions/0006).
+//! (docs/internals/decisions/0006).
 
 mod der;
 mod fermat;
