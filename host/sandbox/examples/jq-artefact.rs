@@ -38,6 +38,7 @@ fn main() -> Result<()> {
     if is_check {
         let kept = Artefact::read()?;
         ensure!(built == kept, "what was built differs: {built:#?} is not {kept:#?}");
+        ensure!(std::fs::read(Path::new(FOLDER).join("jq.wasm"))? == component, "what was built is not jq.wasm");
         println!("jq.wasm is what its sources give");
         return Ok(());
     }
