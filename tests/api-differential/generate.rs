@@ -26,10 +26,10 @@ impl Episode {
         Self { rng, namespace: format!("differential-{seed}-{number}"), kinds, begun: false }
     }
 
-    /// Where the objects of the episode are.
-    pub(crate) fn collections(&self) -> Vec<String> {
-        let mut all = self.kinds.iter().map(|kind| kind.collection(&self.namespace)).collect::<Vec<_>>();
-        all.dedup();
+    /// The kinds of the episode, each once.
+    pub(crate) fn kinds(&self) -> Vec<Kind> {
+        let mut all = self.kinds.clone();
+        all.dedup_by_key(|kind| kind.resource);
         all
     }
 

@@ -17,6 +17,7 @@ mod envtest;
 mod generate;
 mod objects;
 mod side;
+mod versions;
 
 use std::process::ExitCode;
 
@@ -127,18 +128,21 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
             return ExitCode::FAILURE;
         }
     }
+    let minors = (versions::minor(&clients.0).await, versions::minor(&clients.1).await);
+    println!("development cluster: Kubernetes 1.{}, real server: 1.{}", minors.0, minors.1);
     let (mut asked, mut explained, mut unexplained, mut episode) = (0, 0, 0, only.unwrap_or(0));
     while asked < requests && unexplained < DIFFERENCES {
         let mut scene = Episode::new(seed, episode);
         let mut sides = (Side::new(clients.0.clone()), Side::new(clients.1.clone()));
-        let collections = scene.collections();
+        let kinds = scene.kinds();
+        let collections: Vec<_> = kinds.iter().map(|kind| kind.collection(&scene.namespace)).collect();
         let from = (sides.0.versions(&collections).await, sides.1.versions(&collections).await);
         let mut agreed = true;
         for _ in 0..LENGTH {
             let request = scene.next(&sides.1);
             let (ours, mut theirs) = futures::join!(sides.0.ask(&request), sides.1.ask(&request));
             // This list comes from a cache, which may be behind.
-            for _ in 0..if request.path.ends_with("?resourceVersion=0") { 100 } else { 0 } {
+            for _ in 0..if request.path.ends_with("?resourceVersion=0") { 400 } else { 0 } {
                 if ours == theirs {
                     break;
                 }
@@ -156,6 +160,9 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
             if let Some((why, _)) = EXPLAINED.iter().find(|(_, is)| is(&request, &ours, &theirs)) {
                 explained += 1;
                 println!("episode {episode}: explained: {why}");
+            } else if minors.1 < minors.0 && versions::explain(&request, &ours, &theirs) {
+                explained += 1;
+                println!("episode {episode}: explained: the real server is older");
             } else {
                 unexplained += 1;
                 report(episode, &request, &ours, &theirs);
@@ -168,10 +175,11 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
                 }
             }
         }
-        // A watch lasts a second, so that not every episode has one.
         if agreed && (only.is_some() || episode.is_multiple_of(WATCHED)) {
-            let (ours, theirs) =
-                futures::join!(sides.0.watch(&collections, &from.0), sides.1.watch(&collections, &from.1));
+            let (ours, theirs) = futures::join!(
+                sides.0.watch(&kinds, &scene.namespace, &from.0),
+                sides.1.watch(&kinds, &scene.namespace, &from.1)
+            );
             for ((collection, ours), theirs) in collections.iter().zip(&ours).zip(&theirs) {
                 asked += 1;
                 if ours != theirs {

@@ -61,6 +61,23 @@ impl Kind {
         let root = if self.api_version.contains('/') { "apis" } else { "api" };
         format!("/{root}/{}/namespaces/{namespace}/{}", self.api_version, self.resource)
     }
+
+    /// The smallest valid object.
+    pub(crate) fn smallest(&self, name: &str) -> Value {
+        let pod = |restart: &str| {
+            json!({"metadata": {"labels": {"app": name}},
+                "spec": {"restartPolicy": restart, "containers": [{"name": "main", "image": "main"}]}})
+        };
+        let mut object = json!({"apiVersion": self.api_version, "kind": self.kind, "metadata": {"name": name}});
+        object["spec"] = match self.kind {
+            "Service" => json!({"clusterIP": "None"}),
+            "Deployment" => json!({"selector": {"matchLabels": {"app": name}}, "template": pod("Always")}),
+            "Job" => json!({"template": pod("Never")}),
+            "Widget" => json!({"size": 1}),
+            _ => return object,
+        };
+        object
+    }
 }
 
 /// Where the objects of an episode are.
@@ -107,11 +124,14 @@ pub(crate) async fn define(client: &Client) -> Result<(), String> {
     };
     let definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     client.request_text(request("POST", definitions, definition.to_string())).await.map_err(|it| it.to_string())?;
-    for _ in 0..200 {
-        let served = "/apis/differential.example.com/v1/namespaces/default/widgets";
-        if client.request_text(request("GET", served, String::new())).await.is_ok() {
-            // The server publishes the schema for applies and strict validation a moment later.
-            tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    // It is ready when an apply is checked against its schema.
+    let probe = json!({"apiVersion": "differential.example.com/v1", "kind": "Widget", "metadata": {"name": "probe"},
+        "spec": {"size": 1, "undeclared": true}});
+    for _ in 0..1_200 {
+        let path = "/apis/differential.example.com/v1/namespaces/default/widgets/probe?fieldManager=probe&dryRun=All";
+        let apply = axum::http::Request::patch(path).header("content-type", "application/apply-patch+yaml");
+        let response = client.request_text(apply.body(probe.to_string().into_bytes()).unwrap()).await;
+        if response.is_err_and(|error| error.to_string().contains("field not declared in schema")) {
             return Ok(());
         }
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;

@@ -1,9 +1,17 @@
 //! One of the two servers: asks it, and writes its answers so that they can be compared.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
+use futures::{AsyncBufReadExt as _, StreamExt as _};
 use kube::Client;
 use serde_json::{Map, Value, json};
+
+use crate::objects::Kind;
+
+/// Name of the object whose creation ends the events of an episode.
+const MARKER: &str = "end-of-episode";
+const WATCH_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A question. In its path and its body `$rv:RESOURCE/NAME`, `$old:…` and `$uid:…` stand for what the server has said of
 /// that object: its last version, its first one, its uid.
@@ -106,22 +114,48 @@ impl Side {
         versions
     }
 
-    /// What watches from these versions on tell, for each collection.
-    pub(crate) async fn watch(&mut self, collections: &[String], from: &[String]) -> Vec<Answer> {
-        let paths = collections
-            .iter()
-            .zip(from)
-            .map(|(collection, version)| format!("{collection}?watch=true&resourceVersion={version}&timeoutSeconds=1"));
-        let told = futures::future::join_all(paths.map(|path| self.text(path))).await;
+    /// What watches from these versions on tell, for each kind. A last object is created to mark the end of the events.
+    pub(crate) async fn watch(&mut self, kinds: &[Kind], namespace: &str, from: &[String]) -> Vec<Answer> {
         let mut answers = Vec::new();
-        for text in told {
-            let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        for (kind, version) in kinds.iter().zip(from) {
+            let collection = kind.collection(namespace);
+            let marker = Request {
+                method: "POST",
+                path: collection.clone(),
+                kind: "application/json",
+                body: kind.smallest(MARKER),
+            };
+            let created = self.ask(&marker).await;
+            assert_eq!(created.code, 201, "{marker:?}: {created:?}");
+            let events = self.events(&collection, version.clone());
+            let events = tokio::time::timeout(WATCH_PATIENCE, events).await.expect("the watch reaches the marker");
             // Where there are controllers, every namespace has this one.
-            let events = events.filter(|event| event["object"]["metadata"]["name"] != "kube-root-ca.crt");
-            let body = events.map(|event| self.plain(&event, "")).collect();
+            let events = events.iter().filter(|event| event["object"]["metadata"]["name"] != "kube-root-ca.crt");
+            let body = events.map(|event| self.plain(event, "")).collect();
             answers.push(Answer { code: 200, warnings: Value::Null, body });
         }
         answers
+    }
+
+    /// The events of a collection after a version, up to the marker or an error. A watch that the server ends is resumed.
+    async fn events(&self, collection: &str, mut version: String) -> Vec<Value> {
+        let mut events = Vec::new();
+        loop {
+            let path = format!("{collection}?watch=true&resourceVersion={version}");
+            let request = axum::http::Request::get(path).body(Vec::new()).unwrap();
+            let mut lines = std::pin::pin!(self.client.request_stream(request).await.unwrap().lines());
+            while let Some(line) = lines.next().await {
+                let event: Value = serde_json::from_str(&line.unwrap()).unwrap();
+                let metadata = &event["object"]["metadata"];
+                if metadata["name"] == MARKER {
+                    return events;
+                }
+                let next = metadata["resourceVersion"].as_str().map(str::to_owned);
+                events.push(event);
+                let Some(next) = next else { return events };
+                version = next;
+            }
+        }
     }
 
     /// An answer as it is.
