@@ -5,8 +5,7 @@
 //! the process, however that ends: a shell starts the programs, and kills them when its input comes to an end.
 //!
 //! Where it comes from: with `USE_EXISTING_CLUSTER=true` it is the cluster of the kubeconfig (`KUBECONFIG`), in which the
-//! tests make namespaces, definitions and a node; otherwise the programs in `KUBEBUILDER_ASSETS`; otherwise those that
-//! `tests/envtest/build` has built.
+//! tests make namespaces, definitions and a node; otherwise the programs that `tests/envtest/build` finds.
 
 #[path = "envtest/kubelet.rs"]
 mod kubelet;
@@ -75,7 +74,7 @@ pub(crate) fn source() -> Result<Source, String> {
         return Ok(Source::Programs(PathBuf::from(String::from_utf8_lossy(&found.stdout).trim())));
     }
     let says = String::from_utf8_lossy(&found.stderr).trim().to_owned();
-    Err(if says.is_empty() { "it is not built (tests/envtest/build builds it, with Go)".to_owned() } else { says })
+    Err(if says.is_empty() { "none is installed (tests/envtest/build installs one)".to_owned() } else { says })
 }
 
 /// A control plane that runs.

@@ -1,13 +1,12 @@
 //! The life of an application, from installation to the last object.
 
-use std::time::Duration;
-
 use barbless::bundle;
 use barbless_domain::event::Event;
 use barbless_domain::pipeline::App;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
 use serde_json::json;
 
+use crate::operator::eventually;
 use crate::world::{World, nothing, package, root};
 
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
@@ -90,7 +89,8 @@ async fn changed_settings_stop_an_apply_that_hangs() {
         .with("templates/web.yaml", deployment);
     let app = world.install("hangs", source, nothing()).await;
     app.wait("applying", |app| app.status().summary.message.contains("applying")).await;
-    tokio::time::sleep(Duration::from_millis(200)).await;
+    eventually("the Deployment", async || app.object("apps/v1", "Deployment", "web").await.ok_or_else(String::new))
+        .await;
     app.change(json!({"hang": "false"})).await;
     app.ready().await;
     app.delete().await;

@@ -30,7 +30,7 @@ async fn what_hooks_measure_is_exported_as_long_as_the_application_is_there() {
     assert!(host.contains("state=\"Ready\"} 1"), "{host}");
 
     app.delete().await;
-    for _ in 0..500 {
+    for _ in 0..6_000 {
         if !metrics.host_text().unwrap().contains(&name) {
             assert_eq!(metrics.hooks_text().unwrap().trim(), "");
             return;

@@ -54,12 +54,19 @@ pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: 
 
 /// Makes a plan, and proves that nothing was written for it.
 async fn plan(world: &World, wish: &Wish) -> Document {
-    world.quiet().await;
-    world.api.clear_journal();
-    let client = world.cluster.client().clone();
+    world.statuses_written().await;
+    // A journal of its own, without the requests of running applications.
+    let api = world.api.router();
+    let relay = barbless_devcluster::Relay::new(move |request| {
+        let response = tower::ServiceExt::oneshot(api.clone(), request);
+        Box::pin(async move { response.await.unwrap() })
+    });
+    let client = barbless::app::client_by(relay.router(), world.namespace());
     let document = foresee(client, world.services.sandbox.clone(), wish).await.unwrap();
-    assert_eq!(world.api.writes(), [], "a plan only reads and asks what would be");
-    assert!(!world.api.journal().is_empty());
+    let journal = relay.journal();
+    assert!(!journal.is_empty());
+    let writes: Vec<_> = journal.into_iter().filter(barbless_devcluster::Request::is_write).collect();
+    assert_eq!(writes, [], "a plan only reads and asks what would be");
     document
 }
 

@@ -11,7 +11,8 @@ use barbless_domain::pipeline::{App, DeletionStep};
 use barbless_domain::run::RunRecord;
 use serde_json::{Value, json};
 
-use crate::world::{Running, World, root};
+use crate::operator::eventually;
+use crate::world::{Running, World, root, stop};
 
 const STEPS: [DeletionStep; 7] = [
     DeletionStep::BeforeHooks,
@@ -156,16 +157,16 @@ async fn objects(app: &Running) -> Vec<(String, Value, Value)> {
 async fn a_restart_of_an_application_that_is_as_wanted_touches_none_of_its_objects() {
     let world = World::new().await;
     let first = installed(&world, json!({"adminName": "ada"})).await;
-    world.quiet().await;
+    eventually("the object made of what an afterHelm hook found out", async || {
+        let names = first.names("v1", "ConfigMap").await;
+        if names.iter().any(|name| name.ends_with("-endpoint")) { Ok(()) } else { Err(names.join(" ")) }
+    })
+    .await;
+    first.ready().await;
+    stop(&first.handle).await;
     let before = objects(&first).await;
-    assert!(
-        before.iter().any(|(name, ..)| name.ends_with("-endpoint")),
-        "what an afterHelm hook found out makes an object: {before:#?}"
-    );
     for restart in 1..=2 {
         let hooks = runs(&first, Stage::AfterHelm).len();
-        first.handle.stop();
-        world.quiet().await;
         let second = world.begin(&first.id, &first.shelf, Grants::AsAsked);
         // Runs are kept for both: the hook has run once more in this process.
         for _ in 0..1_200 {
@@ -176,8 +177,9 @@ async fn a_restart_of_an_application_that_is_as_wanted_touches_none_of_its_objec
         }
         assert!(runs(&second, Stage::AfterHelm).len() > hooks, "restart {restart}: the hook does not run");
         second.ready().await;
-        world.quiet().await;
+        world.statuses_written().await;
+        second.ready().await;
+        stop(&second.handle).await;
         assert_eq!(objects(&second).await, before, "restart {restart}");
-        second.handle.stop();
     }
 }

@@ -14,10 +14,9 @@ pub(crate) mod deletions;
 #[path = "envtest.rs"]
 pub(crate) mod envtest;
 
-use std::collections::BTreeMap;
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
@@ -28,8 +27,15 @@ use envtest::{Alone, ControlPlane};
 pub(crate) const TARGET: &str = "BARBLESS_TARGET";
 /// The variable with the seed of the weather.
 pub(crate) const FAULTS: &str = "BARBLESS_FAULTS";
-/// Set in the process of the second pass: it ends when its input does, so that it does not outlive the first.
-pub(crate) const SECOND_PASS: &str = "BARBLESS_SECOND_PASS";
+/// Names the log of a pass, to which its scenarios append lines. Such a process ends when its input does, so that it does
+/// not outlive the runner.
+pub(crate) const LOG: &str = "BARBLESS_PASS_LOG";
+/// Prefix of the log line of a test that has started a target.
+pub(crate) const BEGAN: &str = "began ";
+/// Prefix of the log line of a test whose target was dropped, and checked for repeated writes.
+pub(crate) const ENDED: &str = "ended ";
+/// Prefix of the log line of a write that was made twice.
+pub(crate) const TWICE: &str = "twice ";
 /// A real server takes at most 3 MiB.
 const BODY_BYTES_MAX: usize = 4 << 20;
 
@@ -50,7 +56,7 @@ impl Target {
     /// A place of its own for a test. The configuration is for a development cluster; a real one is as it is.
     pub(crate) async fn start(config: Config) -> Self {
         let name = std::thread::current().name().unwrap_or("?").to_owned();
-        end_with_the_first_pass();
+        end_with_the_runner();
         if std::env::var(TARGET).is_ok_and(|it| it == "real") {
             let plane = envtest::control_plane().await;
             let namespace = plane.make_namespace().await;
@@ -83,10 +89,10 @@ impl Target {
     /// The API as a tower service.
     pub(crate) fn router(&self) -> axum::Router {
         match &self.front {
-            Front::Dev(devcluster) => {
-                let log = std::env::var_os(deletions::LOG).map(Into::into);
-                deletions::record(devcluster.router(), self.scenario.name.clone(), log)
-            }
+            Front::Dev(devcluster) => match log() {
+                Some(log) => deletions::record(devcluster.router(), self.scenario.name.clone(), log, self.has_faults()),
+                None => devcluster.router(),
+            },
             Front::Real(relay) => relay.router(),
         }
     }
@@ -129,14 +135,6 @@ impl Target {
         match &self.front {
             Front::Dev(devcluster) => devcluster.clear_journal(),
             Front::Real(relay) => relay.clear_journal(),
-        }
-    }
-
-    /// How much was asked.
-    pub(crate) fn request_count(&self) -> u64 {
-        match &self.front {
-            Front::Dev(devcluster) => devcluster.request_count(),
-            Front::Real(relay) => relay.request_count(),
         }
     }
 
@@ -189,25 +187,20 @@ struct Scenario {
     weather: Option<Weather>,
 }
 
-/// What is known of the tests of this process.
-struct Known {
-    /// Whether each has panicked.
-    panicked: BTreeMap<String, bool>,
-    /// Writes that were made twice, with the tests in which they were.
-    twice: Vec<String>,
-    /// Targets that are in use.
-    open: usize,
-    /// When that last changed.
-    changed: Option<Instant>,
+fn log() -> Option<PathBuf> {
+    std::env::var_os(LOG).map(PathBuf::from)
 }
 
-static KNOWN: Mutex<Known> = Mutex::new(Known { panicked: BTreeMap::new(), twice: Vec::new(), open: 0, changed: None });
+/// Appends a line to the log of a pass, in one write.
+fn append(log: &Path, line: &str) {
+    std::fs::File::options().append(true).open(log).unwrap().write_all(format!("{line}\n").as_bytes()).unwrap();
+}
 
 impl Scenario {
     fn begin(name: String, namespace: String, plane: Option<&'static ControlPlane>) -> Arc<Self> {
-        let mut known = KNOWN.lock().unwrap();
-        known.panicked.entry(name.clone()).or_default();
-        (known.open, known.changed) = (known.open + 1, Some(Instant::now()));
+        if let Some(log) = log() {
+            append(&log, &format!("{BEGAN}{name}"));
+        }
         let is_chosen = std::env::var_os(TARGET).is_some();
         let weather = seed().filter(|_| is_chosen).map(|seed| Weather::new(seed ^ number_of(&name), Odds::default()));
         Arc::new(Self { name, namespace, plane, alone: Mutex::default(), weather })
@@ -216,23 +209,24 @@ impl Scenario {
 
 impl Drop for Scenario {
     fn drop(&mut self) {
-        // A poisoned lock: a test has panicked while it held it, and is counted by the harness.
-        let mut known = KNOWN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        (known.open, known.changed) = (known.open.saturating_sub(1), Some(Instant::now()));
-        if std::thread::panicking() {
-            known.panicked.insert(self.name.clone(), true);
-        }
         if let (Some(weather), Some(seed)) = (&self.weather, seed()) {
-            known
-                .twice
-                .extend(weather.made_twice().into_iter().map(|line| format!("{} (seed {seed}): {line}", self.name)));
+            // Not a panic: this may be dropped on a thread whose panic the harness does not see.
+            for write in weather.made_twice() {
+                let line = format!("{TWICE}{} (seed {seed}): {write}", self.name);
+                match log() {
+                    Some(log) => append(&log, &line),
+                    None => drop(writeln!(std::io::stderr(), "{line}")),
+                }
+            }
             if std::thread::panicking() {
                 let struck = weather.struck().iter().map(|struck| format!("  {struck}\n")).collect::<String>();
                 let said = format!("{FAULTS}={seed} went before, with these faults:\n{struck}");
                 let _ = std::io::Write::write_all(&mut std::io::stderr(), said.as_bytes());
             }
         }
-        drop(known);
+        if let Some(log) = log() {
+            append(&log, &format!("{ENDED}{}", self.name));
+        }
         if let Some(plane) = self.plane {
             let alone = self.alone.get_mut().unwrap_or_else(std::sync::PoisonError::into_inner).take();
             plane.drop_namespace(self.namespace.clone(), alone);
@@ -251,10 +245,10 @@ fn number_of(name: &str) -> u64 {
     name.bytes().fold(0xCBF2_9CE4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3))
 }
 
-/// Ends this process when its input ends, if it is the second pass.
-fn end_with_the_first_pass() {
+/// Ends this process when its input ends, if it is a pass of the runner.
+fn end_with_the_runner() {
     static WATCHING: std::sync::Once = std::sync::Once::new();
-    if std::env::var_os(SECOND_PASS).is_none() {
+    if log().is_none() {
         return;
     }
     WATCHING.call_once(|| {
@@ -264,23 +258,4 @@ fn end_with_the_first_pass() {
             std::process::exit(1);
         });
     });
-}
-
-/// Writes that were made twice in the tests of this process, once the last of those that have begun has ended.
-pub(crate) fn made_twice() -> Vec<String> {
-    scenarios();
-    KNOWN.lock().unwrap().twice.clone()
-}
-
-/// The tests that have had a target, and whether they panicked, once the last of those that have begun has ended.
-pub(crate) fn scenarios() -> BTreeMap<String, bool> {
-    loop {
-        let known = KNOWN.lock().unwrap();
-        let quiet = known.changed.is_none_or(|changed| changed.elapsed() > Duration::from_secs(3));
-        if known.open == 0 && quiet {
-            return known.panicked.clone();
-        }
-        drop(known);
-        std::thread::sleep(Duration::from_millis(100));
-    }
 }

@@ -1,16 +1,35 @@
-//! One suite, two targets: what ran on development clusters runs again on a real control plane, and once more on development
-//! clusters under faults.
+//! Runs the integration tests in three passes, each in a process of its own: all of them on development clusters, then the
+//! scenarios (tests that start a [`Target`](crate::target::Target)) on a real control plane, and again under faults.
 //!
-//! Each further pass is the same binary in another process. It runs the tests that have had a [`Target`](crate::target) in
-//! this one, so nobody keeps a list; [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] say which do
-//! not, and why. The tests of a binary begin in the order of their names, and this module has the last name: all others have
-//! begun when it does.
+//! [`SCENARIOS`], [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] select the tests of the last two. No test is retried.
 
 use std::collections::BTreeSet;
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
+use std::time::Instant;
 
-use crate::target::{FAULTS, SECOND_PASS, TARGET, deletions, envtest, made_twice, scenarios, seed};
+use crate::target::{BEGAN, ENDED, FAULTS, LOG, TARGET, TWICE, deletions, envtest, seed};
+
+/// The modules whose scenarios run in every pass, unless a table below excludes them.
+const SCENARIOS: &[&str] = &[
+    "bad_packages::",
+    "charts::",
+    "deckhouse::",
+    "fixtures::",
+    "health::",
+    "hooks::",
+    "hostile::",
+    "life::",
+    "metrics::",
+    "migration::",
+    "modules::",
+    "operator::",
+    "plan::",
+    "release::",
+    "restart::",
+    "runs::",
+    "safety::",
+];
 
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
@@ -55,194 +74,201 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
 
 /// The seed of the faults, unless the environment has one.
 const SEED: u64 = 1;
-/// The test that looks at all writes.
-const MADE_ONCE: &str = "targets::what_was_not_heard_of_was_done_once";
+/// Limits all passes to the tests whose names start with one of these comma-separated prefixes.
+const ONLY: &str = "BARBLESS_ONLY";
 
-fn is_in(table: &[(&str, &str)], name: &str) -> bool {
-    table.iter().any(|(which, _)| name == *which || (which.ends_with("::") && name.starts_with(which)))
-}
-
-/// What libtest says of a test binary: `test result: ok. 3 passed; 0 failed; …`.
-fn counts(output: &str) -> (usize, usize) {
-    let line = output.lines().rev().find(|line| line.starts_with("test result: ")).unwrap_or_default();
-    let count = |word: &str| {
-        let before = line.split(word).next().unwrap_or_default();
-        before.trim_end().rsplit([' ', '.']).next().and_then(|number| number.parse().ok()).unwrap_or_default()
-    };
-    (count("passed"), count("failed"))
-}
-
-/// Goes past the capture of output: this is what people look for at the end.
-fn say(text: &str) {
-    std::io::stdout().write_all(text.as_bytes()).unwrap();
-}
-
+/// `tests/run` starts this by name.
 #[test]
-fn the_table_of_exceptions_has_no_test_that_is_not_there() {
+#[ignore = "runs all other tests, in three passes"]
+fn all_passes() {
+    let only = std::env::var(ONLY).ok();
+    let is_ci = std::env::var_os("CI").is_some();
+    assert!(!(is_ci && only.is_some()), "CI runs all tests: unset {ONLY}");
     let listed = Command::new(std::env::current_exe().unwrap()).args(["--list", "--format=terse"]).output().unwrap();
     let listed = String::from_utf8(listed.stdout).unwrap();
-    let names: BTreeSet<&str> = listed.lines().filter_map(|line| line.strip_suffix(": test")).collect();
-    for (which, why) in DEVCLUSTER_ONLY.iter().chain(NOT_UNDER_FAULTS) {
-        assert!(
-            names.iter().any(|name| name == which || (which.ends_with("::") && name.starts_with(which))),
-            "{which}"
-        );
-        assert!(!why.is_empty());
+    let mut tests: Vec<_> = listed.lines().filter_map(|line| line.strip_suffix(": test")).collect();
+    tests.retain(|name| *name != "targets::all_passes");
+    tests.retain(|name| only.as_ref().is_none_or(|only| only.split(',').any(|prefix| name.starts_with(prefix))));
+
+    // Compiled once into the shared cache, instead of by every test that finds it missing.
+    tokio::runtime::Runtime::new().unwrap().block_on(async { crate::world::sandbox().jq(".").await.unwrap() });
+
+    let devcluster = Pass::run("devcluster", &tests, 4, &[(TARGET, "devcluster")]);
+    let mut problems = devcluster.problems();
+    let scenarios: BTreeSet<&str> = devcluster.logged(BEGAN).collect();
+    problems.extend(unselected(&scenarios, SCENARIOS));
+    if only.is_none() {
+        let excluded = DEVCLUSTER_ONLY.iter().chain(NOT_UNDER_FAULTS).map(|(selector, _)| selector);
+        problems.extend(unused(&scenarios, SCENARIOS.iter().chain(excluded).copied()));
     }
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+    let except = |table: &[(&str, &str)]| -> Vec<&str> {
+        scenarios.iter().copied().filter(|name| !table.iter().any(|(selector, _)| selects(selector, name))).collect()
+    };
+
+    let real = match envtest::source() {
+        Ok(_) => {
+            let real = Pass::run("real", &except(DEVCLUSTER_ONLY), 3, &[(TARGET, "real")]);
+            problems.extend(real.problems());
+            problems.extend(real.without_target());
+            real.summary()
+        }
+        Err(why) => {
+            assert!(!is_ci, "CI needs a real control plane: {why}");
+            format!("real SKIPPED ({why})")
+        }
+    };
+
+    let seed = seed().unwrap_or(SEED).to_string();
+    let faults = Pass::run("under faults", &except(NOT_UNDER_FAULTS), 4, &[(TARGET, "devcluster"), (FAULTS, &seed)]);
+    problems.extend(faults.problems());
+    problems.extend(faults.without_target());
+    problems.extend(faults.repeated_writes());
+    problems.extend(deleted_only_under_faults(&faults, &devcluster));
+
+    say(&format!("targets: {}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary()));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Runs what ran on development clusters again: on a real control plane, and on development clusters under faults. Where
-/// there is no control plane it says so and is content; with `CI=true` it is not.
-#[test]
-fn the_scenarios_pass_on_a_real_control_plane_and_under_faults_too() {
-    if std::env::var_os(SECOND_PASS).is_some() || std::env::var_os(TARGET).is_some() {
-        return;
-    }
-    let scenarios = scenarios();
-    let passed = scenarios.values().filter(|panicked| !**panicked).count();
-    let real =
-        on_a_real_control_plane(&scenarios.keys().filter(|name| !is_in(DEVCLUSTER_ONLY, name)).collect::<Vec<_>>());
-    let seed = seed().unwrap_or(SEED);
-    let faults =
-        under_faults(&scenarios.keys().filter(|name| !is_in(NOT_UNDER_FAULTS, name)).collect::<Vec<_>>(), seed);
-    say(&format!("targets: devcluster {passed} passed, real {real}, under faults {faults} (seed {seed})\n"));
-    assert!(!real.is_bad && !faults.is_bad, "tests that failed, and tests of which nothing is known");
+/// A selector is the name of a test, or that of a module with `::`.
+fn selects(selector: &str, name: &str) -> bool {
+    name == selector || (selector.ends_with("::") && name.starts_with(selector))
 }
 
-/// What came of a pass.
-struct Came {
-    words: String,
-    is_bad: bool,
+fn unselected(scenarios: &BTreeSet<&str>, selectors: &[&str]) -> Vec<String> {
+    let missing = scenarios.iter().filter(|name| !selectors.iter().any(|selector| selects(selector, name)));
+    missing.map(|name| format!("{name} starts a target: add its module to SCENARIOS")).collect()
 }
 
-impl std::fmt::Display for Came {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.words)
-    }
-}
-
-fn on_a_real_control_plane(tests: &[&String]) -> Came {
-    if let Err(why) = envtest::source() {
-        let is_bad = std::env::var("CI").is_ok();
-        return Came { words: format!("none: {why}"), is_bad };
-    }
-    let variables = [(TARGET, "real".to_owned())];
-    let (output, well) = pass(tests.iter().map(|name| name.as_str()), &[], &variables);
-    let (mut passed, mut failed) = counts(&output);
-    if !well {
-        say(&output);
-    }
-    for line in output.lines().filter(|line| line.contains("control plane: ")) {
-        say(&format!("{line}\n"));
-    }
-    // On a busy machine the real servers starve beside two tests at a time, and what waits for them gives up.
-    let second_try = again(&output, &variables, &mut passed, &mut failed);
-    let is_bad = failed > 0 || passed + failed < tests.len();
-    Came { words: format!("{passed} passed{second_try}, {failed} failed"), is_bad }
-}
-
-fn under_faults(tests: &[&String], seed: u64) -> Came {
-    let log = tempfile::NamedTempFile::new().unwrap();
-    let variables = [
-        (TARGET, "devcluster".to_owned()),
-        (FAULTS, seed.to_string()),
-        (deletions::LOG, log.path().display().to_string()),
-    ];
-    let all = tests.iter().map(|name| name.as_str()).chain([MADE_ONCE]);
-    // Most of the time is waiting.
-    let (output, well) = pass(all, &["--test-threads=8"], &variables);
-    if !well {
-        say(&output);
-    }
-    let (passed, mut failed) = counts(&output);
-    let mut passed = passed.saturating_sub(usize::from(output.contains(&format!("test {MADE_ONCE} ... ok"))));
-    // Which request a fault hits depends on what runs beside, and some tests count milliseconds.
-    let second_try = again(&output, &variables, &mut passed, &mut failed);
-    let deleted = deleted_only_under_faults(log.path());
-    for line in &deleted {
-        say(&format!("deleted only under faults: {line}\n"));
-    }
-    let is_bad = failed > 0 || passed < tests.len() || !deleted.is_empty();
-    Came { words: format!("{passed} passed{second_try}, {failed} failed"), is_bad }
+fn unused<'a>(scenarios: &BTreeSet<&str>, selectors: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let unused = selectors.into_iter().filter(|selector| !scenarios.iter().any(|name| selects(selector, name)));
+    unused.map(|selector| format!("{selector} selects no scenario")).collect()
 }
 
 /// A test can end before a deletion that was about to follow. So the suspects run once more, without faults and with a slow
 /// observer, to see what they really keep. The run under faults is not repeated.
-fn deleted_only_under_faults(log: &std::path::Path) -> BTreeSet<String> {
-    let suspects = deletions::unexpected(log);
-    let tests: BTreeSet<&str> = suspects.iter().filter_map(|line| line.split(' ').next()).collect();
-    let baseline = tempfile::NamedTempFile::new().unwrap();
-    let variables = [
-        (TARGET, "devcluster".to_owned()),
-        (deletions::LOG, baseline.path().display().to_string()),
-        (deletions::SLOW_OBSERVER, "1".to_owned()),
-    ];
-    pass(tests, &[], &variables);
-    deletions::add_fault_free(baseline.path());
-    deletions::unexpected(log)
-}
-
-/// Gives what has failed one more try, alone; what fails then, fails. What is said of it.
-fn again(output: &str, variables: &[(&str, String)], passed: &mut usize, failed: &mut usize) -> String {
-    let suspects: Vec<&str> = failures(output).collect();
-    // What was done twice is not undone by another try.
-    if suspects.is_empty() || suspects.len() != *failed || suspects.contains(&MADE_ONCE) {
-        return String::new();
+fn deleted_only_under_faults(faults: &Pass, devcluster: &Pass) -> Vec<String> {
+    let mut suspects = deletions::unexpected(&faults.log, &devcluster.log);
+    if !suspects.is_empty() {
+        let tests: BTreeSet<&str> = suspects.iter().filter_map(|line| line.split(' ').next()).collect();
+        let variables = [(TARGET, "devcluster"), (deletions::SLOW_OBSERVER, "1")];
+        // Only its log counts: a test that fails here has deleted less, and so stays a suspect.
+        let slow = Pass::run("deletion baseline", &Vec::from_iter(tests), 4, &variables);
+        suspects = deletions::unexpected(&faults.log, &(slow.log + &devcluster.log));
     }
-    let (output, _) = pass(suspects, &["--test-threads=1"], variables);
-    let (saved, still) = counts(&output);
-    (*passed, *failed) = (*passed + saved, still);
-    say(&output);
-    format!(" ({saved} of them when tried again, alone)")
+    suspects.iter().map(|line| format!("deleted only under faults: {line}")).collect()
 }
 
-/// At the end of a pass under faults: what nobody heard of and was asked for again has been done once.
+/// The result of running some tests in another process.
+#[derive(Default)]
+struct Pass {
+    name: &'static str,
+    tests: Vec<String>,
+    /// What the test harness printed.
+    output: String,
+    /// What the scenarios appended to [`LOG`].
+    log: String,
+    exited_well: bool,
+    seconds: u64,
+}
+
+impl Pass {
+    /// Runs several tests on each core, because most of them spend much of their time waiting.
+    fn run(name: &'static str, tests: &[&str], threads_per_core: usize, variables: &[(&str, &str)]) -> Self {
+        // Without a name the harness would run everything.
+        assert!(!tests.is_empty(), "{name}: no test is selected");
+        let threads = threads_per_core * std::thread::available_parallelism().map_or(1, usize::from).min(4);
+        say(&format!("pass: {name}, {} tests on {threads} threads", tests.len()));
+        let (begun, log) = (Instant::now(), tempfile::NamedTempFile::new().unwrap());
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args(["--exact", "--color=never", &format!("--test-threads={threads}")]).args(tests);
+        command.env_remove(FAULTS).env(LOG, log.path()).envs(variables.iter().copied());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        // The child ends when this is closed, which `wait` would do.
+        let input = child.stdin.take();
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let output = lines.inspect(|line| say(line)).collect::<Vec<_>>().join("\n");
+        let exited_well = child.wait().unwrap().success();
+        drop(input);
+        let (tests, log) = (tests.iter().map(|&name| name.to_owned()).collect(), std::fs::read_to_string(log).unwrap());
+        Self { name, tests, output, log, exited_well, seconds: begun.elapsed().as_secs() }
+    }
+
+    /// The number in `test result: ok. 3 passed; 0 failed; …`.
+    fn passed(&self) -> usize {
+        let result = self.output.lines().rev().find_map(|line| line.strip_prefix("test result: "));
+        result.and_then(|result| result.split(' ').nth(1)?.parse().ok()).unwrap_or_default()
+    }
+
+    fn summary(&self) -> String {
+        format!("{} {} of {} passed in {} s", self.name, self.passed(), self.tests.len(), self.seconds)
+    }
+
+    fn logged<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a str> {
+        self.log.lines().filter_map(move |line| line.strip_prefix(prefix))
+    }
+
+    /// Every selected test must have passed: an ignored one has not.
+    fn problems(&self) -> Vec<String> {
+        let is_good = self.exited_well && self.passed() == self.tests.len();
+        if is_good { Vec::new() } else { vec![format!("a pass failed: {}", self.summary())] }
+    }
+
+    fn without_target(&self) -> Vec<String> {
+        let without = self.tests.iter().filter(|test| !self.logged(BEGAN).any(|name| name == *test));
+        without.map(|test| format!("{}: {test} started no target", self.name)).collect()
+    }
+
+    /// A write whose response was lost must have been made once. A target checks that when it is dropped.
+    fn repeated_writes(&self) -> Vec<String> {
+        let count = |prefix, test: &str| self.logged(prefix).filter(|name| *name == test).count();
+        let unchecked = self.tests.iter().filter(|test| count(BEGAN, test) != count(ENDED, test));
+        let unchecked = unchecked.map(|test| format!("{test} leaks its target, so its writes were not checked"));
+        self.logged(TWICE).map(|write| format!("written twice: {write}")).chain(unchecked).collect()
+    }
+}
+
+fn say(line: &str) {
+    writeln!(std::io::stdout(), "{line}").unwrap();
+}
+
 #[test]
-fn what_was_not_heard_of_was_done_once() {
-    if std::env::var_os(TARGET).is_some() && seed().is_some() {
-        let twice = made_twice();
-        assert!(twice.is_empty(), "writes that were made twice:\n{}", twice.join("\n"));
-    }
-}
-
-/// Runs tests in another process, with these variables: its output, and whether all is well.
-fn pass<'a>(
-    tests: impl IntoIterator<Item = &'a str>,
-    arguments: &[&str],
-    variables: &[(&str, String)],
-) -> (String, bool) {
-    let mut tests = tests.into_iter().peekable();
-    if tests.peek().is_none() {
-        return (String::new(), true);
-    }
-    let mut second = Command::new(std::env::current_exe().unwrap());
-    second.arg("--exact").args(tests).args(arguments).env(SECOND_PASS, "1");
-    for (name, value) in variables {
-        second.env(name, value);
-    }
-    if !variables.iter().any(|(name, _)| *name == FAULTS) {
-        second.env_remove(FAULTS);
-    }
-    let mut child = second.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    let input = child.stdin.take();
-    let mut output = String::new();
-    child.stdout.take().unwrap().read_to_string(&mut output).unwrap();
-    let ended = child.wait().unwrap();
-    drop(input);
-    (output, ended.success())
-}
-
-/// The tests that failed, by the list that libtest ends with.
-fn failures(output: &str) -> impl Iterator<Item = &str> {
-    let list = output.rsplit_once("\nfailures:\n").map_or("", |(_, list)| list);
-    list.lines().map_while(|line| line.strip_prefix("    "))
+fn selectors_and_scenarios_must_cover_each_other() {
+    let scenarios = BTreeSet::from(["a::one", "ab::two"]);
+    assert_eq!(unselected(&scenarios, &["a::"]), ["ab::two starts a target: add its module to SCENARIOS"]);
+    assert_eq!(
+        unused(&scenarios, ["a::", "ab::two", "a::on", "c::"]),
+        ["a::on selects no scenario", "c:: selects no scenario"]
+    );
 }
 
 #[test]
-fn the_counts_of_a_pass_are_read() {
-    let line = "test a ... ok\n\ntest result: FAILED. 12 passed; 3 failed; 0 ignored; 0 measured; 9 filtered out\n";
-    assert_eq!((counts(line), counts("")), ((12, 3), (0, 0)));
-    let output = "failures:\n\n---- a::b stdout ----\nx\n\nfailures:\n    a::b\n    c\n\ntest result: FAILED. …\n";
-    assert_eq!(failures(output).collect::<Vec<_>>(), ["a::b", "c"]);
-    assert_eq!(failures("test result: ok. 3 passed").count(), 0);
+#[should_panic(expected = "real: no test is selected")]
+fn a_pass_without_tests_fails() {
+    Pass::run("real", &[], 1, &[]);
+}
+
+#[test]
+fn a_pass_fails_unless_every_test_passed() {
+    for (output, exited_well, is_good) in [
+        ("test result: ok. 2 passed; 0 failed; 0 ignored", true, true),
+        ("test result: ok. 2 passed; 0 failed; 0 ignored", false, false),
+        ("test result: ok. 1 passed; 0 failed; 1 ignored", true, false),
+        ("test result: FAILED. 1 passed; 1 failed; 0 ignored", false, false),
+        ("", true, false),
+    ] {
+        let pass = Pass { tests: vec!["a".into(), "b".into()], output: output.into(), exited_well, ..Pass::default() };
+        assert_eq!(pass.problems().is_empty(), is_good, "{output}");
+    }
+}
+
+#[test]
+fn the_log_shows_missing_targets_and_repeated_writes() {
+    let log = "began a\ntwice a: POST /x\nended a\nbegan b\n".to_owned();
+    let pass = Pass { name: "real", tests: ["a", "b", "c"].map(String::from).to_vec(), log, ..Pass::default() };
+    assert_eq!(pass.without_target(), ["real: c started no target"]);
+    assert_eq!(
+        pass.repeated_writes(),
+        ["written twice: a: POST /x", "b leaks its target, so its writes were not checked"]
+    );
 }

@@ -1,6 +1,7 @@
 //! An application in one process: the real loop, the real sandbox, a Kubernetes API behind a real client. Which API it is
 //! says [`crate::target`].
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,7 +10,7 @@ use barbless::driver::instance::{Bundles, Grants};
 use barbless::driver::{self, Handle, Instance, Services};
 use barbless::notice::Notices;
 use barbless::runs::RunLog;
-use barbless_cluster::{ApplicationEvent, Cluster};
+use barbless_cluster::{ApplicationEvent, ApplicationStatus, Cluster, crd};
 use barbless_devcluster::Config;
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -23,6 +24,7 @@ use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
+use crate::operator::eventually;
 use crate::target::Target;
 
 /// Long enough for a busy machine; nothing waits for it unless something is wrong.
@@ -74,11 +76,14 @@ pub(crate) struct World {
     /// The API behind the cluster.
     pub(crate) api: Target,
     platform: Arc<watch::Sender<Platform>>,
+    /// The newest loop of each application, by name.
+    loops: Arc<Mutex<BTreeMap<String, Handle>>>,
 }
 
 /// The sandbox of all tests: the cache of compiled components is shared, as between applications.
 pub(crate) fn sandbox() -> Sandbox {
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("components");
+    // The same folder as that of the programs that tests start with this `XDG_CACHE_HOME`.
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("barbless/components");
     barbless::app::sandbox_with(PathBuf::from(env!("CARGO_BIN_EXE_barbless")), Some(cache)).unwrap()
 }
 
@@ -111,7 +116,7 @@ impl World {
             owner: "tests".to_owned(),
             platform: facts,
         });
-        Self { cluster, services, api, platform: Arc::new(platform) }
+        Self { cluster, services, api, platform: Arc::new(platform), loops: Arc::default() }
     }
 
     /// The namespace of all applications.
@@ -119,15 +124,22 @@ impl World {
         self.api.namespace()
     }
 
-    /// Waits until nobody asks the API for anything any more: an application that is at rest, or was told to stop, may
-    /// still be writing its status.
-    pub(crate) async fn quiet(&self) {
-        // Whoever was sent away comes again after a second, and a status with nothing but progress waits as long.
-        let pause = Duration::from_millis(if self.api.has_faults() { 2_000 } else { 1_200 });
-        let mut requests = u64::MAX;
-        while requests != self.api.request_count() {
-            requests = self.api.request_count();
-            tokio::time::sleep(pause).await;
+    /// Waits until the cluster has the current status of every application; it is written behind the loop.
+    pub(crate) async fn statuses_written(&self) {
+        let gist = |status: &Value| {
+            ["/observedGeneration", "/currentVersion", "/summary/state", "/tracking", "/health/status"]
+                .map(|pointer| status.pointer(pointer).cloned())
+        };
+        let loops = self.loops.lock().unwrap().clone();
+        for (name, handle) in loops {
+            let target = ObjectRef { gvk: crd::gvk("Application"), namespace: self.namespace().to_owned(), name };
+            eventually(&format!("the status of {target}"), async || {
+                let Some(stored) = self.cluster.get(&target).await.unwrap() else { return Ok(()) };
+                let current = json!(ApplicationStatus::from(&handle.state().status()));
+                let (stored, current) = (gist(&stored["status"]), gist(&current));
+                if stored == current { Ok(()) } else { Err(format!("{stored:?} is not {current:?}")) }
+            })
+            .await;
         }
     }
 
@@ -161,6 +173,7 @@ impl World {
         let bundles: Arc<dyn Bundles> = Arc::clone(shelf) as Arc<dyn Bundles>;
         let instance = Instance::new(id.clone(), bundles, grants);
         let handle = driver::start(Arc::clone(&self.services), instance);
+        self.loops.lock().unwrap().insert(id.name().to_owned(), handle.clone());
         let (cluster, seen, id) = (self.services.cluster.clone(), handle.clone(), id.clone());
         let own = id.clone();
         let observer = tokio::spawn(async move {
@@ -267,6 +280,12 @@ impl Running {
         let objects = self.world.cluster.list(&gvk, Some(self.id.namespace()), "").await.unwrap();
         objects.iter().map(|object| object["metadata"]["name"].as_str().unwrap_or_default().to_owned()).collect()
     }
+}
+
+/// Stops a loop, and waits until it writes no more.
+pub(crate) async fn stop(handle: &Handle) {
+    handle.stop();
+    tokio::time::timeout(PATIENCE, handle.ended()).await.expect("a stopped loop ends");
 }
 
 /// No settings.

@@ -13,6 +13,7 @@ use kube::api::{Api, DeleteParams, DynamicObject};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
+use crate::operator::eventually;
 use crate::world::{Running, World, component, nothing, package};
 
 /// A package whose hooks have these configurations.
@@ -77,11 +78,8 @@ async fn runs(app: &Running, hook: &str, count: usize) -> Vec<Arc<RunRecord>> {
     panic!("'{hook}' has run {:?}", app.records().iter().map(|it| told(it)).collect::<Vec<_>>());
 }
 
-/// What a hook runs for after this, and nothing else: a schedule that comes after it is the end.
+/// Runs the schedule of a hook, and gives its runs since the `known` ones up to that one.
 async fn then(app: &Running, hook: &str, known: &mut usize) -> Vec<String> {
-    // Whatever is on its way has come by then: a change takes milliseconds, and a watch that broke a few times seconds.
-    let on_its_way = if app.world.api.has_faults() { 4_000 } else { 300 };
-    tokio::time::sleep(Duration::from_millis(on_its_way)).await;
     app.handle.send(Event::ScheduleDue { hook: hook.to_owned(), schedule: "schedule".to_owned() }).await;
     let mut count = *known + 1;
     loop {
@@ -99,6 +97,27 @@ async fn then(app: &Running, hook: &str, known: &mut usize) -> Vec<String> {
 async fn after_a_change(app: &Running, hook: &str, known: &mut usize) -> Vec<String> {
     runs(app, hook, *known + 1).await;
     then(app, hook, known).await
+}
+
+/// Runs the schedule of a hook until it is shown this. The hook must not run for anything else meanwhile.
+async fn is_only_shown(app: &Running, hook: &str, known: &mut usize, snapshots: &str) {
+    eventually(snapshots, async || {
+        let runs = then(app, hook, known).await;
+        assert_eq!(runs.len(), 1, "{runs:?}");
+        if runs[0] == format!("schedule: {snapshots}") { Ok(()) } else { Err(runs[0].clone()) }
+    })
+    .await;
+}
+
+/// Proves that the changes so far run nothing. A watch keeps their order, so they have arrived once a new object has.
+async fn nothing_runs(app: &Running, hook: &str, known: &mut usize, objects: usize) {
+    put(&app.world, object("ConfigMap", "marker", &json!({}))).await;
+    let more = objects + 1;
+    let expected = [format!("Added marker: own {more}"), format!("schedule: own {more}")];
+    assert_eq!(after_a_change(app, hook, known).await, expected);
+    remove(&app.world, "ConfigMap", "marker").await;
+    let expected = [format!("Deleted marker: own {objects}"), format!("schedule: own {objects}")];
+    assert_eq!(after_a_change(app, hook, known).await, expected);
 }
 
 const OWN: &str =
@@ -130,7 +149,11 @@ async fn n02_a_kind_may_be_served_later() {
     let widgets = "kubernetes:\n- {name: widgets, apiVersion: example.org/v1, kind: Widget}\n";
     let app = world.install("n", scripted(&[("quiet", &format!("{widgets}{TICK}"))]), nothing()).await;
     // There is no empty snapshot of what is not served: nothing runs before it is.
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    eventually("a second look for the kind", async || {
+        let looks = world.api.journal().iter().filter(|request| request.path == "/apis/example.org/v1").count();
+        if looks >= 2 { Ok(()) } else { Err(format!("{looks} requests")) }
+    })
+    .await;
     assert!(app.records().is_empty());
     let definition = json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -188,7 +211,13 @@ async fn n03_n04_n05_the_bindings_of_a_hook_are_synchronised_in_one_run_that_see
     // Changes in several bindings of a group are one run.
     put(&world, object("ConfigMap", "o2", &json!({}))).await;
     put(&world, object("Secret", "s1", &json!({"a": "YQ=="}))).await;
-    let runs = after_a_change(&app, "second", &mut known).await;
+    eventually("runs for both changes", async || {
+        let records = app.records().into_iter().filter(|record| record.hook == "second");
+        let runs = records.map(|record| told(&record)).collect::<Vec<_>>().join("; ");
+        if runs.contains("Added o2") && runs.contains("Modified s1") { Ok(()) } else { Err(runs) }
+    })
+    .await;
+    let runs = then(&app, "second", &mut known).await;
     assert!((2..=3).contains(&runs.len()), "one run, or two if the second change came late: {runs:?}");
     assert_eq!(runs.last().map(String::as_str), Some("schedule: maps 2, secrets 1"));
     // Equal selections of both hooks are watched once: ConfigMaps, Secrets.
@@ -205,7 +234,7 @@ async fn n07_only_what_the_filter_gives_is_a_change() {
     let mut known = 0;
     then(&app, "quiet", &mut known).await;
     put(&world, object("ConfigMap", "o1", &json!({"a": "2"}))).await;
-    assert_eq!(then(&app, "quiet", &mut known).await, ["schedule: own 1"]);
+    nothing_runs(&app, "quiet", &mut known, 1).await;
     let mut labelled = object("ConfigMap", "o1", &json!({"a": "2"}));
     labelled["metadata"]["labels"]["more"] = json!("yes");
     put(&world, labelled).await;
@@ -224,21 +253,21 @@ async fn n08_n09_bookkeeping_is_no_change_and_unwanted_events_only_change_the_sn
     then(&app, "second", &mut of_second).await;
     put(&world, object("ConfigMap", "o1", &json!({"a": "1"}))).await;
     assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Added o1: own 1", "schedule: own 1"]);
-    assert_eq!(then(&app, "second", &mut of_second).await, ["schedule: own 1"]);
+    is_only_shown(&app, "second", &mut of_second, "own 1").await;
     // Another manager applies the same: `managedFields` and `resourceVersion` change, and that is all.
     world
         .cluster
         .apply_object("somebody-else", world.namespace(), &object("ConfigMap", "o1", &json!({"a": "1"})))
         .await
         .unwrap();
-    assert_eq!(then(&app, "quiet", &mut of_quiet).await, ["schedule: own 1"]);
+    nothing_runs(&app, "quiet", &mut of_quiet, 1).await;
     let mut noted = object("ConfigMap", "o1", &json!({"a": "1"}));
     noted["metadata"]["annotations"] = json!({"example.org/note": "x"});
     put(&world, noted).await;
     assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Modified o1: own 1", "schedule: own 1"]);
     remove(&world, "ConfigMap", "o1").await;
     assert_eq!(after_a_change(&app, "quiet", &mut of_quiet).await, ["Deleted o1: own 0", "schedule: own 0"]);
-    assert_eq!(then(&app, "second", &mut of_second).await, ["schedule: own 0"]);
+    is_only_shown(&app, "second", &mut of_second, "own 0").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

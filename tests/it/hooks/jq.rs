@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use barbless::plan::foresee;
-use barbless_domain::hook::{KubernetesBinding, WatchEventType};
+use barbless_domain::hook::{KubernetesBinding, Trigger, WatchEventType};
 use barbless_domain::pipeline::App;
 use barbless_domain::snapshot::{Projected, SnapshotStore};
 use barbless_sandbox::{JqError, JqFilter};
 use serde_json::{Value, json};
 
 use super::operate::{evaluators, hooks, put, site, with_hooks, write};
+use crate::operator::eventually;
 use crate::plan::wish;
 use crate::world::{Running, nothing};
 
@@ -176,7 +177,7 @@ fn question(name: &str, question: &str, parts: Option<&str>) -> Value {
 /// What the hook set last, once it is as expected.
 async fn settles(app: &Running, pointer: &str, expected: &Value) {
     let mut found = None;
-    for _ in 0..2_000 {
+    for _ in 0..6_000 {
         let records = app.records();
         let last = records.iter().rfind(|record| record.hook == "filtered" && record.end.is_ok());
         let set = last.and_then(|record| record.values.iter().find(|change| change.pointer == pointer));
@@ -233,9 +234,20 @@ async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion(
     app.wait("told of the filter", told).await;
     // Nothing runs on a snapshot that cannot be trusted, whichever binding has changed.
     put(&world, "configmaps", question("more", "1", None)).await;
-    let before = app.records().len();
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    assert_eq!(app.records().len(), before);
+    let is_of_more =
+        |trigger: &Trigger| matches!(trigger, Trigger::Events(changes) if changes.iter().any(|it| it.name == "more"));
+    let due = |app: &App| {
+        let mut entries = app.hook_queues().values().flat_map(|queue| queue.iter());
+        entries.find(|it| is_of_more(&it.task.trigger) && it.running.is_none()).map(|it| it.not_before)
+    };
+    eventually("the change to be due", async || {
+        due(&app.handle.state()).filter(|due| *due < barbless::driver::now()).ok_or_else(String::new)
+    })
+    .await;
+    // Another hook that becomes due later passes it.
+    app.run("perform").await;
+    assert!(due(&app.handle.state()).is_some(), "it is still waiting");
+    assert!(!app.records().iter().any(|record| is_of_more(&record.trigger)));
     write(&world, "DELETE", &format!("/api/v1/namespaces/{namespace}/configmaps/bad"), json!({})).await;
     // It is whole again after a pause, and then the hook runs by itself.
     app.ready().await;

@@ -28,7 +28,7 @@ async fn check(cases: Vec<(&str, bool, Value, &[&str], Value)>) {
         assert_eq!(results, expected, "{name}: {}", performed.record.end);
         assert_eq!(performed.record.end.is_ok(), performed.reason().is_empty(), "{name}: {}", performed.record.end);
         // A deletion in the foreground ends when the garbage collector has looked.
-        for _ in 0..200 {
+        for _ in 0..2_400 {
             if !left.is_null() || performed.data(name).await.is_null() {
                 break;
             }
@@ -178,7 +178,8 @@ async fn a15_conflicts_are_repeated_and_not_for_ever() {
             journal.iter().filter(|it| it.name == name && it.verb == "update" && it.status == Some(status)).count()
         };
         // The faults are for the hook, and not for the status of its application.
-        world.quiet().await;
+        app.ready().await;
+        world.statuses_written().await;
         world.api.clear_journal();
         world.api.inject(Fault::refuse(Scope::Writes, 409, 3));
         let record = app.run("perform").await;
@@ -193,7 +194,8 @@ async fn a15_conflicts_are_repeated_and_not_for_ever() {
             json!({"data": {"baz": "old"}}),
         )
         .await;
-        world.quiet().await;
+        app.ready().await;
+        world.statuses_written().await;
         world.api.clear_journal();
         let always =
             Fault { scope: Scope::Writes, passed: 0, times: None, effect: Effect::Refuse(409), performed: false };

@@ -20,8 +20,7 @@ fn named(lines: &str) -> PackageSource {
 }
 
 pub(crate) async fn restart(app: Running) -> Running {
-    app.handle.stop();
-    app.world.quiet().await;
+    crate::world::stop(&app.handle).await;
     app.world.begin(&app.id, &app.shelf, Grants::AsAsked)
 }
 

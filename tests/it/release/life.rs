@@ -106,7 +106,7 @@ async fn o23_a_field_of_somebody_else_is_a_conflict_unless_it_is_taken() {
     site.changes();
     let failed = site.upgrade(&chart(2)).await.unwrap_err();
     assert_eq!(failed.reason, "FieldConflict");
-    for part in [".spec.replicas", "kubectl", "d"] {
+    for part in [".spec.replicas", "kubectl", &format!("Deployment.apps {}/d", site.id.namespace())] {
         assert!(failed.message.contains(part), "{failed:?}");
     }
     assert_eq!(site.get(&deployment("d")).await.unwrap()["spec"]["replicas"], 3, "nothing is taken");

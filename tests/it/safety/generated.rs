@@ -193,10 +193,9 @@ async fn a_certificate_is_renewed_without_any_change() {
 {apiVersion: v1, kind: Secret, metadata: {name: tls}, data: {crt: {{ $it.Cert | b64enc }}, key: {{ $it.Key | b64enc }} }}"#;
     let app = world.install("app", package("t"), nothing()).await;
     let desired = app.ready().await.desired().unwrap().clone();
-    app.handle.stop();
+    crate::world::stop(&app.handle).await;
     app.put_on_shelf(package("t").with("templates/tls.yaml", template));
     let start = async |moment| {
-        world.quiet().await;
         let mut instance = Instance::new(app.id.clone(), Arc::clone(&app.shelf) as Arc<dyn Bundles>, Grants::AsAsked);
         (instance.moment, instance.intervals.restoration) = (moment, Duration::from_millis(500));
         let handle = driver::start(Arc::clone(&world.services), instance);
@@ -206,7 +205,7 @@ async fn a_certificate_is_renewed_without_any_change() {
     };
     let data = async || app.object("v1", "Secret", "tls").await.unwrap()["data"].take();
     // Renewal is due after two days, which is shortly after the second start.
-    start(Some(Time(driver::now().0 - 2 * 86_400_000 + 9_000))).await.stop();
+    crate::world::stop(&start(Some(Time(driver::now().0 - 2 * 86_400_000 + 9_000))).await).await;
     let old = data().await;
     let handle = start(None).await;
     let new =
