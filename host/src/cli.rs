@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use barbless_domain::queue::Time;
+use barbless_engine::flags::duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::telemetry::LogFormat;
@@ -12,16 +13,15 @@ use crate::telemetry::LogFormat;
 mod debug;
 mod health;
 mod history;
-mod https;
-mod operator;
 pub mod package;
 mod permissions;
 
+pub use barbless_engine::health::HealthChecks;
+pub use barbless_operator::config::Operator;
+pub use barbless_operator::server::Https;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
-pub use health::{Health, HealthChecks};
+pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
-pub use https::Https;
-pub use operator::Operator;
 pub use permissions::Permissions;
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
@@ -373,20 +373,6 @@ fn moment(text: &str) -> Result<Time, String> {
     u64::try_from(moment.as_millisecond()).map(Time).map_err(|_| "it is before 1970".to_owned())
 }
 
-/// `90`, `90s`, `2m`, `500ms`.
-fn duration(text: &str) -> Result<Duration, String> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let number: u64 = number.parse().map_err(|_| "it must begin with a number".to_owned())?;
-    let ms = match unit {
-        "ms" => 1,
-        "" | "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(format!("unknown unit '{unit}'; use ms, s, m or h")),
-    };
-    number.checked_mul(ms).map(Duration::from_millis).ok_or_else(|| "it is too long".to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory as _;
@@ -396,15 +382,6 @@ mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn durations_have_units() {
-        assert_eq!(duration("90"), Ok(Duration::from_secs(90)));
-        assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
-        assert!(duration("ten").is_err());
-        assert!(duration("1d").is_err());
     }
 
     #[test]

@@ -7,12 +7,10 @@ use barbless_domain::configuration::{Configuration, KIND};
 use barbless_domain::deckhouse::assumptions;
 use barbless_domain::package::Package;
 use barbless_domain::requirement::Platform;
+use barbless_engine::bundle::platform::{around, read_package};
+use barbless_engine::files;
+use barbless_engine::report::{Exit, Report, failure_of};
 use serde_json::{Value, json};
-
-use crate::app;
-use crate::bundle::platform::{around, read_package};
-use crate::driver::failure_of;
-use crate::report::{Exit, Report};
 
 /// A platform, and what was assumed about it.
 #[derive(Debug, Default)]
@@ -84,14 +82,14 @@ impl LocalPlatform {
 /// The platform that the user described. A module without a `dev.yaml` uses the one beside `modules/`.
 pub(crate) fn described(folder: &Path, file: Option<&Path>) -> Result<Option<Platform>, Report> {
     if let Some(file) = file {
-        let document = app::read_argument(file)?;
+        let document = files::read_argument(file)?;
         let is_wrapped = document["kind"] == KIND || document.get("platform").is_some();
         let section = if is_wrapped { &document["platform"] } else { &document };
         return parse(file, section).map(Some).map_err(|report| report.exit(Exit::Usage));
     }
     let folders = [folder.to_owned()].into_iter().chain(around(folder).map(|(platform, _)| platform));
     let Some(file) = folders.map(|it| it.join("dev.yaml")).find(|it| it.is_file()) else { return Ok(None) };
-    let document = app::read_document(&file)?;
+    let document = files::read_document(&file)?;
     document.get("platform").filter(|it| !it.is_null()).map(|section| parse(&file, section)).transpose()
 }
 

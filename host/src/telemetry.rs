@@ -2,6 +2,9 @@
 
 use std::io::IsTerminal as _;
 
+use barbless_engine::redaction::logs::Redacted;
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::spans::SPANS;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use tracing_subscriber::filter::filter_fn;
@@ -9,14 +12,10 @@ use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, fmt};
 
 use crate::cli::{Cli, Command};
-use crate::redaction::logs::Redacted;
-use crate::report::{Exit, Report};
 
 mod json;
 mod otlp;
 
-/// Target of the spans that are exported. Those of libraries are not: nobody has checked their fields for secrets.
-pub(crate) const SPANS: &str = "barbless::span";
 /// kube logs each failed attempt before we report the error, and each connection with `insecure-skip-tls-verify`.
 const QUIET_KUBE: &str = "kube_client::client::builder=off,kube_client::client::tls=error,";
 /// What the operator logs unless told otherwise.
@@ -91,9 +90,4 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
         tracing::warn!(error, "traces are not exported");
         None
     })))
-}
-
-/// Marks a span as failed. It gets the stable reason only, for a message may quote values.
-pub(crate) fn fail(span: &tracing::Span, reason: &str) {
-    span.record("otel.status_code", "error").record("error.type", reason);
 }

@@ -4,11 +4,10 @@ use std::io::{IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use barbless_domain::run::RunRecord;
+use barbless_engine::progress::Notice;
+use barbless_engine::report::printable;
+use barbless_engine::run_store::shown;
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::notice::Notice;
-use crate::report::printable;
-use crate::runs::shown;
 
 /// Prints notices.
 #[derive(Debug)]

@@ -107,6 +107,26 @@ pub struct Operation {
 }
 
 impl Operation {
+    /// Sets the namespace of the target, unless it has one.
+    #[must_use]
+    pub fn in_namespace(mut self, namespace: &str) -> Operation {
+        if self.target.namespace.is_empty() {
+            self.target = ObjectRef { namespace: namespace.to_owned(), ..self.target };
+        }
+        match &mut self.action {
+            Action::Create { object }
+            | Action::CreateIfNotExists { object }
+            | Action::CreateOrUpdate { object }
+            | Action::Apply { object } => {
+                if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+                    metadata.insert("namespace".to_owned(), Value::String(self.target.namespace.clone()));
+                }
+            }
+            Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => {}
+        }
+        self
+    }
+
     /// Whether it succeeds if its object does not exist.
     #[must_use]
     pub fn tolerates_missing_object(&self) -> bool {

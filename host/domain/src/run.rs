@@ -11,6 +11,10 @@ use sha2::{Digest as _, Sha256};
 use crate::hook::{Change, Trigger};
 use crate::operation::{Operation, OperationResult};
 
+mod effects;
+
+pub use effects::RunEffects;
+
 /// Which application a hook runs for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -1,9 +1,8 @@
 //! Why hooks could not be built.
 
-use std::fmt;
-use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{fmt, io};
 
 /// Why a package could not be built. What is long (the output of the compiler) is in [`BuildError::detail`].
 #[derive(Debug, thiserror::Error)]

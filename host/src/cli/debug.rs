@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use barbless_engine::flags::duration;
 use clap::{Args, Subcommand};
 
-use super::{Listing, duration};
+use super::Listing;
 
 /// Commands that need a kubeconfig.
 #[derive(Debug, Subcommand)]
@@ -67,7 +68,7 @@ pub struct Connection {
 
 impl Connection {
     /// Where the operator is looked for unless it is said.
-    pub const OPERATOR_NAMESPACE: &'static str = "barbless-system";
+    pub const OPERATOR_NAMESPACE: &'static str = barbless_operator::shared::DEFAULT_NAMESPACE;
 
     /// Whether a cluster was named on the command line.
     #[must_use]

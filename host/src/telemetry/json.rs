@@ -24,7 +24,7 @@ where
         let application = line.0.get("application").and_then(Value::as_str).map(str::to_owned);
         let texts =
             line.0.values_mut().filter_map(|value| if let Value::String(text) = value { Some(text) } else { None });
-        crate::redaction::logs::redact(application.as_deref(), texts);
+        barbless_engine::redaction::logs::redact(application.as_deref(), texts);
         line.set("ts", format!("{:.3}", jiff::Timestamp::now()));
         line.set("level", event.metadata().level().as_str().to_ascii_lowercase());
         line.set("target", event.metadata().target());

@@ -1,0 +1,143 @@
+//! Decides what the outcome of a run leads to. The operator, `plan`, `test` and `replay` all use this one rule.
+
+use super::{Measurement, RunEnd, RunOutcome, ValuesChange};
+use crate::event::Failure;
+use crate::operation::Operation;
+
+/// The part of a run's output that takes effect, provided that all of it passes the grant and the values schema.
+#[derive(Debug, Clone, PartialEq)]
+pub struct RunEffects<'a> {
+    /// The operations to apply, in order.
+    pub operations: Vec<&'a Operation>,
+    /// The changes to commit to the values.
+    pub values: &'a [ValuesChange],
+    /// The metrics to export.
+    pub metrics: &'a [Measurement],
+    /// The failure to report, if the hook did not succeed.
+    pub failure: Option<Failure>,
+}
+
+impl RunOutcome {
+    /// A successful run takes full effect. Of a failed run, only the operations marked `on_failure` are applied.
+    #[must_use]
+    pub fn effects(&self, hook: &str) -> RunEffects<'_> {
+        if self.end.is_ok() {
+            let operations = self.operations.iter().collect();
+            return RunEffects { operations, values: &self.values, metrics: &self.metrics, failure: None };
+        }
+        let (reason, retry_after_ms) = match &self.end {
+            RunEnd::HookError(error) => (error.code.as_str(), error.retry_after_ms),
+            other => (other.reason(), None),
+        };
+        let message = format!("hook '{hook}': {}", self.end);
+        RunEffects {
+            operations: self.operations.iter().filter(|operation| operation.on_failure).collect(),
+            values: &[],
+            metrics: &[],
+            failure: Some(Failure { reason: reason.to_owned(), message, hint: self.end.hint(), retry_after_ms }),
+        }
+    }
+}
+
+impl RunEnd {
+    /// What the author can do about it.
+    #[must_use]
+    pub fn hint(&self) -> Option<String> {
+        let hint = match self {
+            Self::HookError(error) => return error.hint.clone(),
+            // The engine tells no more than that. In safe Rust nothing else gets beyond the memory: the stack comes first in
+            // it, and grows towards its beginning. What ends the stack of calls has a reason of its own.
+            Self::Trap { message, panic: None, .. } if message.contains("out of bounds memory access") => {
+                "probably the stack in the memory of the component is used up: by recursion that does not end, or by large values \
+             on the stack; the log lines before the trap are in the run record"
+            }
+            Self::Trap { .. } => "the log lines before the trap are in the run record",
+            Self::TimedOut { .. } | Self::OutOfMemory { .. } => {
+                "reduce the work or data of one run, for example with a filter on its bindings"
+            }
+            Self::TooManyCalls { .. } => {
+                "let the hook do less at once; whole snapshots and documents take one call where single objects and values \
+             take many"
+            }
+            Self::Ok
+            | Self::Denied { .. }
+            | Self::BadOutput { .. }
+            | Self::OperationRefused { .. }
+            | Self::Unsettled { .. }
+            | Self::Cancelled { .. }
+            | Self::HostFault { .. } => return None,
+        };
+        Some(hint.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::identity::ObjectRef;
+    use crate::operation::Action;
+    use crate::run::{HookError, MetricKind, Usage};
+
+    fn outcome(end: RunEnd) -> RunOutcome {
+        let operation = |name: &str, on_failure| {
+            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+            let (target, action) = (ObjectRef::of(&object).unwrap(), Action::Apply { object });
+            Operation { target, action, subresource: None, ignore_missing_object: false, on_failure }
+        };
+        RunOutcome {
+            end,
+            operations: vec![operation("work", false), operation("status", true)],
+            values: vec![ValuesChange { pointer: "/a".to_owned(), value: Some(json!(1)) }],
+            log: Vec::new(),
+            metrics: vec![Measurement { name: "m".to_owned(), kind: MetricKind::Gauge, value: 1.0, labels: vec![] }],
+            reply: None,
+            usage: Usage::default(),
+        }
+    }
+
+    fn summary<'a>(effects: &RunEffects<'a>) -> (Vec<&'a str>, usize, usize) {
+        let names = effects.operations.iter().map(|operation| operation.target.name.as_str());
+        (names.collect(), effects.values.len(), effects.metrics.len())
+    }
+
+    #[test]
+    fn a_successful_run_takes_full_effect() {
+        let outcome = outcome(RunEnd::Ok);
+        let effects = outcome.effects("h");
+        assert_eq!(summary(&effects), (vec!["work", "status"], 1, 1));
+        assert_eq!(effects.failure, None);
+    }
+
+    #[test]
+    fn a_failed_run_applies_only_its_on_failure_operations() {
+        let error = HookError {
+            code: "Busy".to_owned(),
+            message: "later".to_owned(),
+            hint: Some("wait".to_owned()),
+            retry_after_ms: Some(5),
+        };
+        for (end, reason, retry_after_ms) in [
+            (RunEnd::HookError(error), "Busy", Some(5)),
+            (RunEnd::TooManyCalls { limit: 1 }, "HookCallsExceeded", None),
+        ] {
+            let outcome = outcome(end);
+            let effects = outcome.effects("h");
+            assert_eq!(summary(&effects), (vec!["status"], 0, 0));
+            let failure = effects.failure.unwrap();
+            assert_eq!((failure.reason.as_str(), failure.retry_after_ms), (reason, retry_after_ms));
+            assert!(failure.message.starts_with("hook 'h': ") && failure.hint.is_some(), "{failure:?}");
+        }
+    }
+
+    #[test]
+    fn what_to_do_about_an_exhausted_stack_is_told_apart_from_other_traps() {
+        let trap = |message: &str| RunEnd::Trap { message: message.to_owned(), panic: None, backtrace: Vec::new() };
+        let hint = |end: &RunEnd| end.hint().unwrap_or_default();
+        assert!(hint(&trap("wasm trap: out of bounds memory access")).contains("stack"));
+        assert!(!hint(&trap("wasm trap: wasm `unreachable` instruction executed")).contains("stack"));
+        assert!(hint(&RunEnd::TooManyCalls { limit: 3 }).contains("at once"));
+        assert_eq!(RunEnd::Ok.hint(), None);
+    }
+}

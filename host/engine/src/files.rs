@@ -1,0 +1,41 @@
+//! Reads YAML and JSON files that a user names.
+
+use std::path::Path;
+
+use barbless_domain::package::document::Document;
+
+use crate::report::{Exit, Report};
+
+/// Reads a YAML or JSON file of a user.
+///
+/// # Errors
+/// If it cannot be read, or is neither.
+pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
+    let (place, text) = (path.display().to_string(), read_text(path)?);
+    barbless_yaml::from_str(&text, serde_saphyr::Options::default())
+        .map_err(|error| Report::new("BadYaml", error.to_string()).at(place))
+}
+
+/// The same for a file that an argument names: what is wrong with its contents is wrong usage.
+///
+/// # Errors
+/// As [`read_document`].
+pub fn read_argument(path: &Path) -> Result<serde_json::Value, Report> {
+    read_document(path).map_err(|report| match report.code.as_str() {
+        "BadYaml" | "NotUtf8" => report.exit(Exit::Usage),
+        _ => report,
+    })
+}
+
+/// Reads a values file as Helm does: `0644` is octal, and the last of two equal keys wins.
+pub fn read_values(path: &Path) -> Result<serde_json::Value, Report> {
+    let document = Document::parse_lenient(&path.display().to_string(), &read_text(path)?);
+    document.map(|it| it.value).map_err(|problems| Report::from(crate::report::failure_of(&problems)).exit(Exit::Usage))
+}
+
+fn read_text(path: &Path) -> Result<String, Report> {
+    const BYTES: u64 = 4 * 1024 * 1024;
+    let place = path.display().to_string();
+    let bytes = crate::bundle::read_bounded(path, BYTES).map_err(|report| report.at(&place))?;
+    barbless_yaml::decode(&bytes).map(String::from).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place))
+}

@@ -1,0 +1,592 @@
+//! The loop of one application: take an event, ask the domain what to do, do it, feed the answer back.
+//!
+//! Each application has a task of its own and a bounded channel. An effect runs in a task of its own too, so a panic in
+//! one ends that effect and nothing else. Nothing here decides what happens next.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use barbless_domain::effect::{Cause, Effect};
+use barbless_domain::event::{Answer, Desired, Event, Failure};
+use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::pipeline::{self, App};
+use barbless_domain::queue::{Moments, Ticket, Time};
+use barbless_domain::status::Status;
+use futures::future::BoxFuture;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::Instrument as _;
+
+use crate::metrics::Registration;
+use crate::progress::Notice;
+use crate::state::Changes;
+
+mod adoption;
+pub mod approval;
+mod bindings;
+mod capabilities;
+pub(crate) mod crds;
+mod delete_hooks;
+pub mod dry_run;
+mod filter_retries;
+mod generated;
+pub mod health;
+mod hooks;
+pub mod inspect;
+pub mod instance;
+pub mod jq;
+pub mod library;
+mod log;
+mod lookup;
+mod maintenance;
+mod manifests;
+pub(crate) mod package;
+pub mod permissions;
+mod records;
+mod release;
+mod render;
+pub mod report;
+mod requests;
+mod seed;
+mod selection;
+pub mod settings;
+pub mod settings_from;
+pub mod spans;
+pub mod survey;
+mod terminating;
+pub mod test_runner;
+pub mod webhooks;
+
+use crate::state::State;
+pub use instance::{Instance, Services};
+pub use library::Library;
+pub use release::cluster_failure;
+pub use render::{View, render_offline, render_package};
+pub use seed::Seed;
+
+/// Events that wait for an application. A sender beyond that waits, and so do the watches behind it.
+const EVENTS: usize = 1024;
+/// Longest sleep without looking at the clock: the clock of the machine may jump.
+const SLEEP_MAX: Duration = Duration::from_secs(30);
+
+/// A running application.
+#[derive(Debug, Clone)]
+pub struct Handle {
+    /// Weak: a handle does not keep the package and the snapshots of a loop that has ended.
+    context: std::sync::Weak<Context>,
+    events: mpsc::Sender<Event>,
+    state: State,
+    objects: Arc<AtomicUsize>,
+    stop: CancellationToken,
+    drain: CancellationToken,
+    /// Cancelled when no effect is under way and nobody writes its status any more.
+    told: CancellationToken,
+}
+
+impl Handle {
+    /// Ends the loop, its watches and its schedules; the application stays as it is, for another process to go on with.
+    pub fn stop(&self) {
+        self.stop.cancel();
+    }
+
+    /// The same, but delete hooks that have begun end first, and that is written down: another process does not repeat them.
+    pub fn drain(&self) {
+        self.drain.cancel();
+    }
+
+    /// Waits until the loop and its effects have ended and its last status is written, or cannot be.
+    /// Call [`Self::stop`] before.
+    pub async fn ended(&self) {
+        self.told.cancelled().await;
+    }
+
+    /// Tells the application of something that happened. Waits while too much is waiting already; does nothing once the
+    /// application is gone.
+    pub async fn send(&self, event: Event) {
+        let _ = self.events.send(event).await;
+    }
+
+    /// Its state now.
+    #[must_use]
+    pub fn state(&self) -> Arc<App> {
+        self.state.copy()
+    }
+
+    /// Its own values, once it has had valid settings.
+    pub fn values(&self) -> Option<Arc<serde_json::Value>> {
+        Some(self.context.upgrade()?.instance.data().valid_values()?.own())
+    }
+
+    /// How many objects the release had when it was applied last.
+    #[must_use]
+    pub fn objects(&self) -> usize {
+        self.objects.load(Ordering::Relaxed)
+    }
+
+    /// Waits until its state satisfies this. Nothing if the application is gone before.
+    pub async fn wait_for(&self, holds: impl FnMut(&App) -> bool) -> Option<Arc<App>> {
+        self.state.wait_for(holds).await
+    }
+}
+
+/// The moment of the machine's clock.
+#[must_use]
+pub fn now() -> Time {
+    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    Time(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+}
+
+/// The clock of a loop: moments for waiting, see [`Moments`].
+pub struct LoopClock {
+    moments: Moments,
+    started: Instant,
+}
+
+impl LoopClock {
+    pub fn start() -> Self {
+        Self { moments: Moments::new(now(), Duration::ZERO), started: Instant::now() }
+    }
+
+    /// How long to sleep for a moment that may never come.
+    pub fn until(&mut self, wake: Option<Time>) -> Duration {
+        let now = self.now();
+        wake.map_or(SLEEP_MAX, |at| Duration::from_millis(at.0.saturating_sub(now.0)).min(SLEEP_MAX))
+    }
+
+    pub fn now(&mut self) -> Time {
+        self.moments.at(now(), self.started.elapsed())
+    }
+}
+
+/// Starts the loop of an application.
+#[must_use]
+pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
+    // The loop of a module outlives its Module object, which is recreated if somebody deletes it.
+    if let Some(uid) = instance.uid.as_deref().filter(|_| !instance.id.is_module()) {
+        Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);
+    }
+    let (events, inbox) = mpsc::channel(EVENTS);
+    let (shown, state) = State::new(App::with_intervals(instance.id.clone(), instance.intervals));
+    let (status, statuses) = watch::channel(None);
+    let objects = Arc::new(AtomicUsize::new(0));
+    let exported = services.metrics.begin(&instance.id.to_string(), shown.clone());
+    let context = Arc::new(Context { services, instance, events: events.clone(), objects: Arc::clone(&objects) });
+    let told = CancellationToken::new();
+    let busy = Arc::new(told.clone().drop_guard());
+    let writer = Arc::clone(&busy);
+    let writing = report::write_statuses(Arc::clone(&context), statuses);
+    tokio::spawn(async move {
+        writing.await;
+        drop(writer);
+    });
+    let (stop, drain) = (CancellationToken::new(), CancellationToken::new());
+    let inspected = Arc::downgrade(&context);
+    let driver = Driver {
+        spans: spans::Spans::new(context.instance.id.clone(), context.services.metrics.clone()),
+        context,
+        state,
+        inbox,
+        status,
+        flying: BTreeMap::new(),
+        stop: stop.clone(),
+        drain: drain.clone(),
+        clock: LoopClock::start(),
+        busy,
+        _exported: exported,
+    };
+    tokio::spawn(driver.run());
+    Handle { context: inspected, events, state: shown, objects, stop, drain, told }
+}
+
+/// Removes the webhooks and the release of a module whose package is gone. No hook of any kind runs.
+pub async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
+    let (events, _) = mpsc::channel(1);
+    let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
+    // Even while the removal waits: nothing answers them any more.
+    webhooks::unregister(&context).await?;
+    Box::pin(approval::check_removal(&context, true)).await?;
+    match Box::pin(release::uninstall(&context, true, &CancellationToken::new())).await {
+        Answer::Failed(failure) => Err(failure),
+        _ => Ok(()),
+    }
+}
+
+/// What performers of effects work with.
+pub struct Context {
+    services: Arc<Services>,
+    instance: Instance,
+    events: mpsc::Sender<Event>,
+    objects: Arc<AtomicUsize>,
+}
+
+impl Context {
+    fn notice(&self, mut notice: Notice) {
+        self.instance.redactor.redact_notice(&mut notice);
+        log::notice(&self.instance.id, &notice);
+        self.services.notices.send(&self.instance.id.to_string(), notice);
+    }
+}
+
+struct Driver {
+    context: Arc<Context>,
+    state: Changes,
+    inbox: mpsc::Receiver<Event>,
+    status: watch::Sender<Option<Status>>,
+    flying: BTreeMap<Ticket, Stop>,
+    stop: CancellationToken,
+    drain: CancellationToken,
+    clock: LoopClock,
+    spans: spans::Spans,
+    /// Held by everything that [`Handle::ended`] waits for.
+    busy: Arc<DropGuard>,
+    /// Its measurements, as long as the loop goes on.
+    _exported: Registration,
+}
+
+/// Stops one effect, and says why.
+#[derive(Debug, Clone, Default)]
+struct Stop {
+    token: CancellationToken,
+    cause: Arc<OnceLock<Cause>>,
+    /// What a hook that has ended asked for is no longer wanted either.
+    operations: CancellationToken,
+    operations_cause: Arc<OnceLock<Cause>>,
+}
+
+impl Stop {
+    fn now(&self, cause: Option<Cause>) {
+        if let Some(cause) = cause {
+            // The first cause stands.
+            let _ = self.cause.set(cause);
+            if cause.stops_operations() {
+                let _ = self.operations_cause.set(cause);
+                self.operations.cancel();
+            }
+        }
+        self.token.cancel();
+    }
+
+    /// Why what a hook asked for is no longer wanted.
+    fn operations_why(&self) -> &'static str {
+        self.operations_cause.get().map_or("HostStopping", |cause| cause.as_str())
+    }
+
+    /// Why it was stopped, as users see it.
+    fn why(&self) -> &'static str {
+        self.cause.get().map_or("HostStopping", |cause| cause.as_str())
+    }
+}
+
+impl Driver {
+    async fn run(mut self) {
+        let mut platform = self.context.services.platform.clone();
+        let mut known = platform.borrow_and_update().clone();
+        // A module hears of changes from its scheduler.
+        let follows = !self.context.instance.id.is_module();
+        while !self.state.read(App::is_finished) {
+            let pause = self.clock.until(self.state.read(App::wake));
+            let event = tokio::select! {
+                Ok(()) = platform.changed(), if follows => {
+                    platform.mark_changed();
+                    Event::Tick
+                }
+                event = self.inbox.recv() => match event {
+                    Some(event) => event,
+                    None => break,
+                },
+                () = self.stop.cancelled() => break,
+                () = self.drain.cancelled(), if !self.state.read(App::would_repeat_hooks) => break,
+                () = tokio::time::sleep(pause) => Event::Tick,
+            };
+            // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
+            if follows && event != Event::Paused(true) && platform.borrow().has_changed() {
+                let before = std::mem::replace(&mut known, platform.borrow_and_update().clone());
+                let unmet = self.check_requirements();
+                self.step(Event::Requirements(unmet));
+                if !known.renders_like(&before) {
+                    self.step(Event::PlatformChanged);
+                }
+            }
+            match &event {
+                Event::Answered(ticket, _) => {
+                    self.flying.remove(ticket);
+                }
+                Event::Observed(desired) => self.remember(desired).await,
+                _ => {}
+            }
+            self.step(event);
+        }
+        for stop in self.flying.values() {
+            stop.now(None);
+        }
+        self.context.instance.stop();
+        if self.state.read(App::is_finished) {
+            self.context.services.runs.retire(&self.context.instance.id.to_string());
+        }
+    }
+
+    fn step(&mut self, mut event: Event) {
+        self.context.instance.redactor.redact_event(&mut event);
+        let now = self.clock.now();
+        self.spans.before(&event);
+        let effects = self.state.step(|app| pipeline::step(app, event, now));
+        self.state.read(|app| self.spans.after(app));
+        let mut asked = None;
+        for effect in effects {
+            match effect {
+                Effect::CheckRequirements { ticket } => asked = Some((ticket, words(&effect))),
+                effect => self.perform(effect),
+            }
+        }
+        // Answered here and now, so that no change of the platform overtakes the answer.
+        if let Some((ticket, what)) = asked {
+            let answer = Answer::Requirements(self.check_requirements());
+            self.context.notice(Notice::Ended { what, ms: 0, outcome: outcome(&answer) });
+            self.step(Event::Answered(ticket, answer));
+        }
+    }
+
+    /// Returns the unmet requirements, after telling the application whether they are only unknown.
+    fn check_requirements(&mut self) -> Vec<String> {
+        let (unmet, unknown) = package::check_requirements(&self.context);
+        self.step(Event::Unsettled(unknown));
+        unmet
+    }
+
+    /// Keeps what performers of effects need to know of the object.
+    async fn remember(&self, desired: &Desired) {
+        self.context.instance.data().wanted = desired.settings.clone();
+        self.context.instance.data().take_over = desired.take_over;
+        self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
+        self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
+        // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
+        // yet, so nobody else holds the lock.
+        let is_first = self.state.read(|app| app.desired().is_none());
+        if is_first && desired.deleting {
+            *self.context.instance.deletion_step.lock().await = desired.deletion_step;
+        }
+    }
+
+    fn perform(&mut self, effect: Effect) {
+        match effect {
+            Effect::Cancel { ticket, cause } => {
+                tracing::debug!(application = %self.context.instance.id, ticket = ticket.0, cause = cause.as_str(), "cancelling");
+                if let Some(stop) = self.flying.get(&ticket) {
+                    stop.now(Some(cause));
+                }
+            }
+            Effect::Signal(signal) => {
+                if let Some(scheduler) = &self.context.instance.scheduler {
+                    scheduler(signal);
+                }
+            }
+            Effect::WriteStatus(status) => {
+                self.context.notice(Notice::Status(status.clone()));
+                self.status.send_replace(Some(*status));
+            }
+            effect => {
+                let Some(ticket) = effect.ticket() else { return };
+                self.state.read(|app| self.context.instance.approval.observe(app));
+                let stop = Stop::default();
+                self.flying.insert(ticket, stop.clone());
+                let span = self.spans.of(&effect);
+                tokio::spawn(
+                    answer(Arc::clone(&self.context), effect, ticket, stop, Arc::clone(&self.busy)).instrument(span),
+                );
+            }
+        }
+    }
+}
+
+/// Performs an effect and sends its answer, whatever happens.
+async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Stop, _busy: Arc<DropGuard>) {
+    let what = words(&effect);
+    let shown = !matches!(
+        effect,
+        Effect::RunHook { .. }
+            | Effect::PersistDeletion { .. }
+            | Effect::PersistSuspension { .. }
+            | Effect::CheckDrift { .. }
+    );
+    if shown {
+        context.notice(Notice::Began { what: what.clone() });
+    }
+    let prepares = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::Configure { .. });
+    let token = stop.token.clone();
+    let starts_bindings = matches!(effect, Effect::StartBindings { .. });
+    let begun = Instant::now();
+    let work = tokio::spawn(act_if_approved(Arc::clone(&context), effect, stop).in_current_span());
+    let answer = work.await.unwrap_or_else(|error| {
+        tracing::error!(application = %context.instance.id, %error, "an effect ended in a panic: this is a bug of the host");
+        Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
+    });
+    match &answer {
+        Answer::Failed(failure) | Answer::Refused(failure) => {
+            crate::spans::fail(&tracing::Span::current(), &failure.reason);
+            context.notice(Notice::Failed { what, failure: failure.clone() });
+        }
+        Answer::Cancelled => context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: "cancelled".into() }),
+        other if shown => {
+            context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: outcome(other) });
+        }
+        _ => {}
+    }
+    if prepares && matches!(answer, Answer::Failed(_)) {
+        token.run_until_cancelled(Box::pin(health::watch_deployed(&context))).await;
+    }
+    // Taken before the answer: after it, other bindings may have taken the place of these.
+    let gate = if starts_bindings && answer == Answer::Done { bindings::gate(&context).await } else { None };
+    let _ = context.events.send(Event::Answered(ticket, answer)).await;
+    if let Some(gate) = gate {
+        gate.open();
+    }
+}
+
+fn elapsed_ms(begun: Instant) -> u64 {
+    u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX)
+}
+
+async fn act_if_approved(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
+    match effect {
+        // The most frequent effect, and a large one to clone.
+        Effect::RunHook { .. } => act(context, effect, stop).await,
+        _ => approval::guard(&context, &effect, act(Arc::clone(&context), effect.clone(), stop)).await,
+    }
+}
+
+/// Each effect is a future of its own on the heap: together they would be a very large one.
+async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
+    fn boxed(future: impl Future<Output = Answer> + Send + 'static) -> BoxFuture<'static, Answer> {
+        Box::pin(future)
+    }
+    fn done(result: Result<(), Failure>) -> Answer {
+        result.map_or_else(Answer::Failed, |()| Answer::Done)
+    }
+    // These only read, so they can be dropped at any point: a registry that hangs does not hold up a newer wish.
+    let droppable = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. });
+    let dropped = droppable.then(|| stop.token.clone());
+    let work = match effect {
+        Effect::Deploy { version, .. } => boxed(async move { done(package::deploy(&context, &version).await) }),
+        Effect::Load { version, .. } => {
+            boxed(async move { package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded) })
+        }
+        Effect::Adopt { .. } => return done(package::adopt(&context)),
+        Effect::Configure { settings, .. } => boxed(async move { done(package::configure(&context, settings).await) }),
+        Effect::StartBindings { .. } => boxed(async move { bindings::start(&context, &stop.token).await }),
+        Effect::StopBindings { .. } => boxed(async move {
+            bindings::stop(&context).await;
+            Answer::Done
+        }),
+        Effect::RunHook { hook, trigger, attempt, .. } => boxed(async move {
+            let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
+            let answer = hooks::run(&context, &hook, trigger, attempt, &stop).await;
+            if deletes {
+                Box::pin(terminating::tolerate_hook_failure(&context, &hook, attempt, answer)).await
+            } else {
+                answer
+            }
+        }),
+        // Whether objects are taken over, and what is done about fields of others, is for the plan to use.
+        Effect::Render { maintenance, take_over, .. } => boxed(async move {
+            let rendered = release::render(&context, maintenance, take_over).await;
+            rendered.map_or_else(Answer::Failed, Answer::Rendered)
+        }),
+        Effect::Apply { take_over, field_conflicts, .. } => boxed(async move {
+            let decisions = release::Decisions { take_over, field_conflicts: &field_conflicts };
+            release::apply(&context, decisions, &stop.token).await
+        }),
+        Effect::CheckDrift { .. } => {
+            boxed(async move { release::missing(&context).await.map_or_else(Answer::Failed, Answer::Missing) })
+        }
+        Effect::PinRollback { .. } => {
+            boxed(async move { requests::pin_rollback(&context).await.unwrap_or_else(Answer::Failed) })
+        }
+        Effect::Rollback { revision, field_conflicts, .. } => {
+            boxed(async move { requests::roll_back(&context, revision, &field_conflicts, &stop.token).await })
+        }
+        Effect::SettleRollback { revision, .. } => {
+            boxed(async move { done(requests::settle_rollback(&context, revision).await) })
+        }
+        Effect::Uninstall { skip_hooks, .. } => {
+            boxed(async move { release::uninstall(&context, skip_hooks, &stop.token).await })
+        }
+        Effect::Purge { .. } => boxed(async move { done(release::purge(&context).await) }),
+        Effect::Undeploy { .. } => boxed(async move { done(package::undeploy(&context).await) }),
+        Effect::PersistDeletion { step, .. } => {
+            boxed(async move { done(report::persist_deletion(&context, step).await) })
+        }
+        Effect::PersistSuspension { step, .. } => {
+            boxed(async move { report::persist_suspension(&context, step).await })
+        }
+        Effect::RemoveFinalizer { .. } => boxed(async move { done(report::remove_finalizer(&context).await) }),
+        Effect::CheckEnabled { platform, .. } => boxed(async move {
+            package::check_enabled(&context, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
+        }),
+        Effect::EnsureCrds { .. } => boxed(async move { done(crds::ensure(&context).await) }),
+        Effect::SetWebhooks { registered, .. } => boxed(async move {
+            let set =
+                if registered { webhooks::register(&context).await } else { webhooks::unregister(&context).await };
+            set.map_or_else(Answer::Failed, |()| Answer::Registered(registered))
+        }),
+        // The loop does these itself.
+        Effect::CheckRequirements { .. } | Effect::Signal(_) | Effect::Cancel { .. } | Effect::WriteStatus(_) => {
+            return Answer::Done;
+        }
+    };
+    match dropped {
+        Some(token) => token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled),
+        None => work.await,
+    }
+}
+
+/// An effect in words.
+fn words(effect: &Effect) -> String {
+    match effect {
+        Effect::Deploy { version, .. } => format!("fetch package {version}"),
+        Effect::Load { version, .. } => format!("load package {version}"),
+        Effect::Adopt { .. } => "take the loaded package into use".to_owned(),
+        Effect::CheckRequirements { .. } => "check requirements".to_owned(),
+        Effect::Configure { .. } => "check settings".to_owned(),
+        Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
+        Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
+        Effect::RunHook { hook, trigger, .. } => format!("hook '{hook}' ({})", trigger.as_str()),
+        Effect::Render { .. } => "render templates".to_owned(),
+        Effect::Apply { .. } => "apply objects".to_owned(),
+        Effect::CheckDrift { .. } => "look for missing objects".to_owned(),
+        Effect::PinRollback { .. } => "look up the revision to go back to".to_owned(),
+        Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
+        Effect::SettleRollback { .. } => "take the request for the rollback off".to_owned(),
+        Effect::Uninstall { .. } => "remove objects".to_owned(),
+        Effect::Purge { .. } => "delete orphans".to_owned(),
+        Effect::Undeploy { .. } => "forget package".to_owned(),
+        Effect::PersistDeletion { step, .. } => format!("write down deletion step {}", step.as_str()),
+        Effect::PersistSuspension { .. } => "write down the step of the suspension".to_owned(),
+        Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
+        Effect::CheckEnabled { .. } => "ask whether it is enabled".to_owned(),
+        Effect::EnsureCrds { .. } => "apply definitions".to_owned(),
+        Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
+        Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
+        Effect::Signal(_) => "tell the scheduler".to_owned(),
+        Effect::Cancel { .. } => "cancel".to_owned(),
+        Effect::WriteStatus(_) => "write status".to_owned(),
+    }
+}
+
+fn outcome(answer: &Answer) -> String {
+    match answer {
+        Answer::Loaded(loaded) => format!("{} hooks", loaded.hooks.len()),
+        Answer::Requirements(unmet) if unmet.is_empty() => "all met".to_owned(),
+        Answer::Requirements(unmet) => unmet.join("; "),
+        Answer::Rendered(rendered) => match &rendered.released {
+            Some(last) if last.digest == rendered.digest && rendered.missing == 0 => "unchanged".to_owned(),
+            Some(last) if last.holds_against(&rendered.digest) => "put aside by a rollback".to_owned(),
+            Some(_) => "changed".to_owned(),
+            None => "new".to_owned(),
+        },
+        Answer::Missing(count) => format!("{count} missing"),
+        Answer::Revision(revision) => format!("revision {revision}"),
+        _ => "done".to_owned(),
+    }
+}

@@ -1,0 +1,45 @@
+//! Verifies the Helm hooks of a release record before an uninstall. The record is a Secret that others may have written.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_domain::grant::{self, Grant};
+use barbless_domain::release::{HelmHook, HookEvent};
+use serde_json::Value;
+
+use super::{Context, release};
+use crate::progress::Notice;
+
+/// Drops the hooks that a module's grant denies. An application's delete hooks outside of its namespace are replaced by what
+/// the package renders for them; those objects are returned.
+pub(super) async fn verify(context: &Arc<Context>, hooks: &mut BTreeMap<HookEvent, Vec<HelmHook>>) -> Vec<Value> {
+    let id = &context.instance.id;
+    let warn = |why: &dyn std::fmt::Display| {
+        context.notice(Notice::Progress { text: format!("warning: a Helm hook is left out: {why}") });
+    };
+    if id.is_module() {
+        let grant = context.instance.current().map_or_else(|_| Grant::none(), |package| package.grant.clone());
+        let allows = |hook: &HelmHook| grant::allows_rendered(id, &grant, &hook.target, &hook.object).into_result();
+        for hooks in hooks.values_mut() {
+            hooks.retain(|hook| allows(hook).map_err(|denial| warn(&denial)).is_ok());
+        }
+        return Vec::new();
+    }
+    let on_delete = hooks.iter_mut().filter(|(event, _)| matches!(event, HookEvent::PreDelete | HookEvent::PostDelete));
+    let outside: Vec<_> =
+        on_delete.flat_map(|(_, hooks)| hooks).filter(|it| it.target.namespace != id.namespace()).collect();
+    if outside.is_empty() {
+        return Vec::new();
+    }
+    let last = context.instance.data().planned.clone();
+    let plan = match last {
+        Some(planned) => Ok(Arc::clone(&planned.plan)),
+        None => Box::pin(release::planned(context, false, false)).await.map(|planned| planned.plan),
+    };
+    let Ok(plan) = plan.map_err(|failure| warn(&failure.message)) else { return Vec::new() };
+    let verified = outside.into_iter().filter_map(|hook| {
+        hook.clone_from(plan.hooks.values().flatten().find(|it| it.target == hook.target && it.events == hook.events)?);
+        Some(hook.object.clone())
+    });
+    verified.collect()
+}

@@ -1,0 +1,251 @@
+//! Health of what was applied: the objects of the release are watched and judged, and the application is told whenever a
+//! status or a message changes. The cluster is not polled.
+//!
+//! Verdicts are kept, not objects. The exception is an object whose check read the clock or ran out of time: it is judged
+//! again every [`HEALTH_RECHECK`].
+
+mod observe;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use barbless_cluster::{Observation, WatchSpec};
+use barbless_domain::event::Event;
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::health::ApplicationHealth;
+use barbless_domain::hook::LabelSelector;
+use barbless_domain::identity::Gvk;
+use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
+use barbless_domain::release::{ReleaseObject, ReleaseStatus};
+use barbless_health::{Health, Member, Verdict};
+use futures::StreamExt as _;
+use futures::stream::select_all;
+use serde_json::Value;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::Context;
+use super::instance::LinkedComponent;
+use crate::health::{Assessed, Assessor, Component, summarize};
+
+/// Watches the objects of a release; ends when it is dropped.
+pub(super) struct Monitor {
+    /// Of the release and of the components that judge it: verdicts are valid for these alone.
+    digests: Vec<String>,
+    _task: AbortOnDropHandle<()>,
+}
+
+/// Watches the objects of a release, unless just that is watched already.
+pub fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObject]) {
+    let components = context.instance.current().map(|package| package.assessors.clone()).unwrap_or_default();
+    let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
+    let mut monitor = context.instance.monitor();
+    if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests) {
+        return;
+    }
+    // Kinds without a check have no verdict and do not count.
+    let judged = objects.iter().filter(|one| {
+        context.services.health.covers(&one.object)
+            || (!components.is_empty() && Assessor::is_for_components(&one.object))
+    });
+    let task = tokio::spawn(run(Arc::clone(context), judged.cloned().collect(), components));
+    *monitor = Some(Monitor { digests, _task: AbortOnDropHandle::new(task) });
+}
+
+/// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
+pub(super) async fn watch_deployed(context: &Arc<Context>) {
+    if context.instance.monitor().is_some() {
+        return;
+    }
+    // If it cannot be read now, it is asked for again after the next attempt.
+    if let Ok(Some(last)) = context.services.cluster.latest_release(&context.instance.id).await
+        && last.status == ReleaseStatus::Deployed
+    {
+        watch(context, &last.digest, &last.objects);
+    }
+}
+
+/// Stops watching.
+pub fn stop(context: &Context) {
+    *context.instance.monitor() = None;
+}
+
+async fn run(context: Arc<Context>, objects: Vec<ReleaseObject>, components: Vec<Arc<LinkedComponent>>) {
+    let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
+    let judge = Judge { context: &context, components: &components };
+    let (specs, mut selections) = judge.select(objects).await;
+    let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
+        let cluster = context.services.cluster.clone();
+        observe::relisting(move || cluster.observe_alone(spec.clone()).boxed()).map(move |seen| (index, seen)).boxed()
+    }));
+    let mut told: Option<(Arc<ApplicationHealth>, Instant)> = None;
+    let mut recheck_at = None;
+    loop {
+        if recheck_at.is_none() && selections.iter().flat_map(|it| &it.resources).any(|it| it.kept.is_some()) {
+            recheck_at = Some(Instant::now() + HEALTH_RECHECK);
+        }
+        let mut tell_at = None;
+        match (judge.summary(&selections), &told) {
+            (None, _) => {}
+            (Some(health), Some((last, _))) if health == **last => {}
+            // Each report is a write of the status, and the messages of a rollout change with every Pod.
+            (Some(health), Some((last, at))) if health.status == last.status && at.elapsed() < HEALTH_INTERVAL => {
+                tell_at = Some(*at + HEALTH_INTERVAL);
+            }
+            (Some(health), _) => {
+                let (health, _) = told.insert((Arc::new(health), Instant::now()));
+                let _ = context.events.send(Event::Health(Arc::clone(health))).await;
+            }
+        }
+        tokio::select! {
+            Some((index, seen)) = events.next() => selections[index].take(seen, &judge).await,
+            () = moment(tell_at) => {}
+            () = moment(recheck_at) => {
+                for selection in &mut selections {
+                    selection.recheck(&judge).await;
+                }
+                recheck_at = None;
+            }
+            // The application is gone, or its loop has stopped.
+            () = context.events.closed() => return,
+        }
+    }
+}
+
+async fn moment(at: Option<Instant>) {
+    match at {
+        Some(at) => sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// The objects of one kind in one namespace, which have one watch.
+struct Selection {
+    /// Sorted by name.
+    resources: Vec<Resource>,
+    /// While a list is under way: the resources that it has had.
+    listed: Option<BTreeSet<usize>>,
+}
+
+struct Resource {
+    name: String,
+    /// What counts while it is not in the cluster.
+    absent: Assessed,
+    live: Option<Assessed>,
+    /// The object, if its verdict is transient.
+    kept: Option<Arc<Value>>,
+}
+
+impl Selection {
+    async fn take(&mut self, seen: Observation, judge: &Judge<'_>) {
+        match seen {
+            Observation::ListBegins => self.listed = Some(BTreeSet::new()),
+            Observation::Listed(object) | Observation::Applied(object) => {
+                let Some(index) = self.find(&object) else { return };
+                if let Some(listed) = &mut self.listed {
+                    listed.insert(index);
+                }
+                let resource = &mut self.resources[index];
+                if !resource.live.as_ref().is_some_and(|live| live.member.is_current(&object)) {
+                    judge.assess(resource, object).await;
+                }
+            }
+            Observation::Deleted(object) => {
+                if let Some(index) = self.find(&object) {
+                    self.resources[index].set(None);
+                }
+            }
+            Observation::ListEnds => {
+                let Some(listed) = self.listed.take() else { return };
+                let gone = self.resources.iter_mut().enumerate().filter(|(index, _)| !listed.contains(index));
+                gone.for_each(|(_, resource)| resource.set(None));
+            }
+            Observation::Failed { reason, message } => {
+                self.listed = None;
+                let health = Health::new(Verdict::Unknown, format!("it cannot be watched: {reason}: {message}"));
+                for resource in &mut self.resources {
+                    let member = resource.verdict().member.unobserved(&health);
+                    resource.set(Some(Assessed::unchecked(member)));
+                }
+            }
+        }
+    }
+
+    async fn recheck(&mut self, judge: &Judge<'_>) {
+        for resource in &mut self.resources {
+            if let Some(object) = resource.kept.take() {
+                judge.assess(resource, object).await;
+            }
+        }
+    }
+
+    /// Children, such as the Jobs of a CronJob, may have the label of the application too; they are not found.
+    fn find(&self, object: &Value) -> Option<usize> {
+        let name = object["metadata"]["name"].as_str()?;
+        self.resources.binary_search_by(|resource| resource.name.as_str().cmp(name)).ok()
+    }
+}
+
+impl Resource {
+    fn verdict(&self) -> &Assessed {
+        self.live.as_ref().unwrap_or(&self.absent)
+    }
+
+    fn set(&mut self, live: Option<Assessed>) {
+        (self.live, self.kept) = (live, None);
+    }
+}
+
+struct Judge<'a> {
+    context: &'a Context,
+    components: &'a [Component<'a>],
+}
+
+impl Judge<'_> {
+    async fn select(&self, mut objects: Vec<ReleaseObject>) -> (Vec<WatchSpec>, Vec<Selection>) {
+        objects.sort_by(|one, other| one.target.name.cmp(&other.target.name));
+        let mut groups: BTreeMap<(Gvk, String), Vec<Resource>> = BTreeMap::new();
+        for ReleaseObject { target, object, .. } in objects {
+            let absent = self.context.services.health.absent(&object, self.components).await;
+            let resource = Resource { name: target.name, absent, live: None, kept: None };
+            groups.entry((target.gvk, target.namespace)).or_default().push(resource);
+        }
+        let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.label());
+        let selections = groups.into_iter().map(|((gvk, namespace), mut resources)| {
+            let labels = Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() });
+            let spec = WatchSpec { labels, ..WatchSpec::all(gvk, Some(namespace).filter(|it| !it.is_empty())) };
+            resources.shrink_to_fit();
+            (spec, Selection { resources, listed: Some(BTreeSet::new()) })
+        });
+        selections.unzip()
+    }
+
+    async fn assess(&self, resource: &mut Resource, object: Arc<Value>) {
+        let (services, begun) = (&self.context.services, Instant::now());
+        let mut assessed = services.health.assess(&object, self.components).await;
+        if object["kind"] == "PersistentVolumeClaim"
+            && object["status"]["phase"] == "Pending"
+            && &*assessed.check == "built-in"
+        {
+            if services.cluster.awaits_first_consumer(&object).await {
+                assessed.member =
+                    Member::live(&object, Some(Health::new(Verdict::Healthy, "Waiting for first consumer")));
+            } else {
+                // Its StorageClass may be created, or become readable, later.
+                assessed.is_transient = true;
+            }
+        }
+        let status = assessed.member.health().map_or("None", |health| health.status.as_str());
+        services.metrics.process().health_checked(status, begun.elapsed());
+        resource.kept = assessed.is_transient.then_some(object);
+        resource.live = Some(assessed);
+    }
+
+    /// None while a list is under way.
+    fn summary(&self, selections: &[Selection]) -> Option<ApplicationHealth> {
+        let verdicts = selections.iter().flat_map(|selection| &selection.resources).map(Resource::verdict);
+        let compatibility = self.context.services.health.compatibility();
+        let is_complete = selections.iter().all(|selection| selection.listed.is_none());
+        is_complete.then(|| summarize(verdicts, compatibility, HEALTH_RESOURCES, HEALTH_MESSAGE_BYTES))
+    }
+}

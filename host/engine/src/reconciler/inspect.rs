@@ -1,0 +1,200 @@
+//! What a running application has in memory, as documents.
+//!
+//! The locks of the application are held only to clone what is shared. Objects are masked here, where it is known what
+//! they are; the caller masks the whole document with [`Inspection::secrets`].
+
+use std::sync::Arc;
+
+use barbless_domain::event::{Desired, Failure};
+use barbless_domain::hook::KubernetesBinding;
+use barbless_domain::pipeline::App;
+use barbless_domain::release::Plan;
+use barbless_domain::run::SnapshotState;
+use barbless_domain::schedule::Zone;
+use serde_json::{Value, json};
+
+use super::instance::LoadedPackage;
+use super::{Context, Handle, now, release};
+use crate::format::{moment, spelled};
+use crate::redaction::secrets::Secrets;
+use crate::run_store::shown;
+
+/// The queue system of modules.
+pub const ADDON_OPERATOR: &str = "addon-operator";
+
+/// An application at one moment.
+pub struct Inspection {
+    context: Arc<Context>,
+    app: Arc<App>,
+    package: Option<Arc<LoadedPackage>>,
+    plan: Option<Arc<Plan>>,
+    values: Arc<Value>,
+    settings: Arc<Value>,
+    snapshots: Vec<(String, KubernetesBinding, SnapshotState)>,
+}
+
+impl Handle {
+    /// Nothing once its loop has ended.
+    pub fn inspect(&self) -> Option<Inspection> {
+        let context = self.context.upgrade()?;
+        let package = context.instance.current().ok();
+        let (values, settings) = context.instance.documents();
+        let plan = context.instance.data().planned.as_ref().map(|planned| Arc::clone(&planned.plan));
+        let mut snapshots = Vec::new();
+        for hook in package.iter().flat_map(|package| &package.hooks) {
+            let (_, mut states) = context.instance.inputs_of(hook.name());
+            for binding in hook.declaration.kubernetes() {
+                snapshots
+                    .extend(states.remove(&binding.name).map(|state| (hook.name().to_owned(), binding.clone(), state)));
+            }
+        }
+        Some(Inspection { app: self.state(), context, package, plan, values, settings, snapshots })
+    }
+}
+
+/// Everything that a plan applies, with the template that it is from.
+fn objects_of(plan: &Plan) -> impl Iterator<Item = (&String, &Value)> {
+    let hooks = plan.all_hooks().into_iter().map(|hook| (&hook.source, &hook.object));
+    plan.definitions.iter().chain(plan.objects()).map(|one| (&one.source, &one.object)).chain(hooks)
+}
+
+impl Inspection {
+    /// Renders with the current values, by the code that an apply uses. Nothing is written and no hook runs.
+    pub async fn render(&mut self) -> Result<(), Failure> {
+        let configured = self.package.is_some() && self.context.instance.data().values.is_some();
+        let Some(desired) = self.app.desired().filter(|_| configured) else {
+            return Err(Failure::new("NotConfigured", "the package is not loaded, or has no valid settings yet")
+                .hint(format!("barbless why {}", spelled(self.namespace(), self.app.id().name()))));
+        };
+        self.plan = Some(Box::pin(release::planned(&self.context, desired.maintenance, desired.take_over)).await?.plan);
+        Ok(())
+    }
+
+    /// What is secret in its objects, snapshots, values and runs.
+    pub fn secrets(&self) -> Secrets {
+        let runs = self.context.services.runs.of(&self.app.id().to_string());
+        let written =
+            runs.iter().flat_map(|run| &run.operations).filter_map(|(operation, _)| shown::object_of(operation));
+        let mut objects: Vec<&Value> =
+            self.plan.iter().flat_map(|plan| objects_of(plan)).map(|it| it.1).chain(written).collect();
+        let mut filtered = Vec::new();
+        for (_, binding, state) in &self.snapshots {
+            let SnapshotState::Ready(snapshot) = state else { continue };
+            for item in &snapshot.items {
+                objects.extend(item.object.iter().chain([&item.projection]));
+                // A filter may give the contents of a Secret any shape.
+                if binding.kind == "Secret" && binding.filter != barbless_domain::hook::Projection::Whole {
+                    let name = format!("{}/{}", item.namespace, item.name);
+                    filtered.push(json!({"kind": "Secret", "metadata": {"name": name}, "data": item.projection}));
+                }
+            }
+        }
+        let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.desired().map(|it| &it.settings));
+        Secrets::of(objects.into_iter().chain(&filtered), documents)
+            .with(runs.iter().flat_map(|run| &run.told))
+            .union(&self.context.instance.redactor.secrets())
+    }
+
+    /// The rendered objects.
+    pub fn manifests(&self, secrets: &Secrets) -> Vec<Value> {
+        let objects = self.plan.iter().flat_map(|plan| objects_of(plan));
+        objects
+            .map(|(source, object)| json!({"source": source, "object": secrets.mask_objects(None, Some(object)).1}))
+            .collect()
+    }
+
+    fn namespace(&self) -> Option<&str> {
+        Some(self.app.id().namespace()).filter(|_| !self.app.id().is_module())
+    }
+
+    /// The queues.
+    pub fn queues(&self) -> Vec<Value> {
+        let queues = self.app.queue_views(now()).into_iter().map(|queue| {
+            let (system, name) = if self.app.id().is_module() {
+                (ADDON_OPERATOR, spelled(None, &queue.name))
+            } else {
+                ("marketplace", queue.name)
+            };
+            json!({"system": system, "name": name, "length": queue.length, "tasks": queue.tasks})
+        });
+        queues.collect()
+    }
+
+    /// One document for each kubernetes binding, of one hook or of all.
+    pub fn snapshots(&self, only: Option<&str>, secrets: &Secrets) -> Vec<Value> {
+        let mut documents = Vec::new();
+        for (hook, binding, state) in self.snapshots.iter().filter(|(hook, ..)| only.is_none_or(|only| only == hook)) {
+            // All of a Secret: kubectl keeps a copy of its contents in an annotation.
+            let masked = |value: &Value| match binding.kind.as_str() {
+                "Secret" => Some(secrets.mask_all(value)),
+                _ => secrets.mask_objects(None, Some(value)).1,
+            };
+            let mut document =
+                json!({"hook": hook, "binding": binding.name, "apiVersion": binding.api_version, "kind": binding.kind});
+            match state {
+                SnapshotState::NotSynchronised(why) => document["notSynchronised"] = json!(why),
+                SnapshotState::Ready(snapshot) => {
+                    let items = snapshot.items.iter().map(|item| {
+                        json!({
+                            "namespace": item.namespace, "name": item.name,
+                            "projection": masked(&item.projection), "object": item.object.as_ref().and_then(masked),
+                        })
+                    });
+                    document["objects"] = items.collect();
+                    document["count"] = json!(snapshot.items.len());
+                    document["bytes"] = json!(snapshot.sum().bytes);
+                }
+            }
+            documents.push(document);
+        }
+        documents
+    }
+
+    /// Whether it may run, and what is due when.
+    pub fn scheduler(&self) -> Value {
+        let manifest = self.package.as_ref().map(|loaded| &loaded.package.manifest);
+        let platform = self.context.services.platform.borrow().clone();
+        let unmet = manifest.map(|it| it.requirements.unmet(&platform.seen_by(&it.name))).unwrap_or_default();
+        let mut schedules = Vec::new();
+        for hook in self.package.iter().flat_map(|package| &package.hooks) {
+            for (name, schedule) in &hook.schedules {
+                // An interval counts from its last tick, which only its timer knows.
+                let known = self.app.is_listening() && !schedule.as_str().contains("@every");
+                let next = schedule.next(now().0.cast_signed(), &Zone::utc()).filter(|_| known);
+                let next = next.map(|ms| moment(ms.cast_unsigned()));
+                schedules.push(json!({"hook": hook.name(), "name": name, "crontab": schedule.as_str(), "next": next}));
+            }
+        }
+        json!({
+            "namespace": self.namespace(), "name": self.app.id().name(),
+            "package": manifest.map(|it| &it.name), "version": manifest.map(|it| &it.version),
+            "state": self.app.scheduling(), "lastCause": self.app.last_cause().as_str(),
+            "requirements": manifest.map(|it| &it.requirements), "unmet": unmet,
+            "schedules": schedules, "nextDriftCheck": self.app.next_drift_check().map(|time| moment(time.0)),
+        })
+    }
+
+    /// Everything but snapshots, manifests and runs.
+    pub fn dump(&self, secrets: &Secrets) -> Value {
+        let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
+        let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
+        let package = self.package.as_ref().map(|loaded| {
+            let hooks = loaded.hooks.iter().map(|hook| {
+                let mut document = json!(hook.declaration);
+                document["component"] = json!(hook.component);
+                document["digest"] = json!(loaded.components.get(hook.name()).map(|it| &it.digest));
+                document
+            });
+            json!({
+                "manifest": loaded.package.manifest, "digest": loaded.package.digest, "images": loaded.package.images,
+                "grant": loaded.grant, "hooks": hooks.collect::<Value>(),
+            })
+        });
+        json!({
+            "namespace": self.namespace(), "name": self.app.id().name(),
+            "desired": desired, "status": self.app.status(),
+            "internalConditions": self.app.internal_conditions(), "package": package,
+            "settings": masked(&self.settings), "values": masked(&self.values), "queues": self.queues(),
+        })
+    }
+}

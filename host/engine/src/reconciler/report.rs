@@ -1,0 +1,209 @@
+//! Writing to the `Application`: its status, how far a deletion has come, its finalizer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::EventType;
+use barbless_cluster::crd::Url;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
+use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::status::{Milestone, Status};
+use jiff::Timestamp;
+use tokio::sync::watch;
+
+use super::Context;
+use super::release::cluster_failure;
+use crate::redaction::Redactor;
+
+/// First and longest pause after a status could not be written.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
+
+/// Writes the newest status, again and again until the API server has it. Ends with the application.
+pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::Receiver<Option<Status>>) {
+    let mut pause = PAUSE.0;
+    let mut announced = None;
+    let mut written: Option<(Status, tokio::time::Instant)> = None;
+    loop {
+        if statuses.changed().await.is_err() {
+            return;
+        }
+        loop {
+            let last = written.as_ref().map(|(status, at)| (status, *at + TRACKING_INTERVAL));
+            let Some(status) = newest(&mut statuses, last).await else { break };
+            // A step that was written down is never taken back by an older status.
+            let step = context.instance.deletion_step.lock().await;
+            let mut shown = shown(&context, &status);
+            if let Some(step) = *step {
+                shown.deletion_step = Some(step.as_str().to_owned());
+            }
+            match context.services.cluster.write_status(&context.instance.id, shown, Timestamp::now()).await {
+                Ok(_) => {
+                    drop(step);
+                    announce(&context, &status, &mut announced).await;
+                    pause = PAUSE.0;
+                    written = Some((status, tokio::time::Instant::now()));
+                    break;
+                }
+                // The loop has ended, and the API may be gone with it: whoever goes on with the application writes its own.
+                Err(error) if statuses.has_changed().is_err() => {
+                    tracing::debug!(application = %context.instance.id, error = error.chain(), "the last status is not written");
+                    return;
+                }
+                Err(error) => {
+                    drop(step);
+                    tracing::warn!(application = %context.instance.id, error = error.chain(), "the status is not written yet");
+                    tokio::time::sleep(pause).await;
+                    pause = (pause * 2).min(PAUSE.1);
+                }
+            }
+        }
+    }
+}
+
+/// The newest status. One in which nothing but progress is new since the last that was written waits until the given
+/// moment for a newer one; anything else is there at once.
+async fn newest(
+    statuses: &mut watch::Receiver<Option<Status>>,
+    last: Option<(&Status, tokio::time::Instant)>,
+) -> Option<Status> {
+    loop {
+        let status = statuses.borrow_and_update().clone()?;
+        let Some((_, until)) = last.filter(|(last, _)| status.is_progress_from(last)) else { return Some(status) };
+        tokio::select! {
+            changed = statuses.changed() => if changed.is_err() {
+                // The loop of the application has ended; this is its last word.
+                return Some(status);
+            },
+            () = tokio::time::sleep_until(until) => return Some(status),
+        }
+    }
+}
+
+fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationStatus {
+    let mut status = status.clone();
+    if let Ok(current) = context.instance.current() {
+        status.conditions.extend(barbless_domain::deckhouse::ignored::conditions(&current.package));
+    }
+    let mut shown = barbless_cluster::ApplicationStatus::from(&status);
+    if let Some((settings, endpoints)) =
+        context.instance.data().published.clone().filter(|_| status.current_version.is_some())
+    {
+        let secrets = context.instance.redactor.secrets();
+        shown.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
+        // Only by secret settings: many charts also put their public URL into a Secret.
+        let of_settings = Redactor::default();
+        of_settings.add_paths(context.instance.redactor.paths());
+        of_settings.add_settings(&settings, None);
+        let masked = |text: &str| of_settings.secrets().mask_text(text);
+        shown.urls = endpoints
+            .into_iter()
+            .map(|it| Url { url: masked(&it.url), description: masked(&it.description) })
+            .collect();
+    }
+    // They go along with other news: a hook that runs every second must not cost a write every second.
+    let runs = context.services.runs.latest(&context.instance.id.to_string(), RECENT_RUNS);
+    shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
+    shown
+}
+
+/// Logs a failure that does not stop the application, and writes a warning Event.
+pub async fn warn(context: &Context, mut failure: Failure) {
+    context.instance.redactor.redact_failure(&mut failure);
+    let (id, Failure { reason, message, .. }) = (&context.instance.id, &failure);
+    tracing::warn!(application = %id, reason, "{message}");
+    if let Some(uid) = &context.instance.uid {
+        Box::pin(context.services.cluster.event(id, uid, EventType::Warning, reason, message, Timestamp::now())).await;
+    }
+}
+
+/// Writes the Event of a status, unless it is the one that was written last.
+async fn announce(context: &Context, status: &Status, last: &mut Option<Milestone>) {
+    let Some(uid) = &context.instance.uid else { return };
+    let Some(milestone) = status.milestone().filter(|it| Some(it) != last.as_ref()) else { return };
+    let Milestone { warning, reason, message } = last.insert(milestone);
+    let kind = if *warning { EventType::Warning } else { EventType::Normal };
+    context.services.cluster.event(&context.instance.id, uid, kind, reason, message, Timestamp::now()).await;
+}
+
+/// Writes down the step of a suspension that is about to begin.
+pub(super) async fn persist_suspension(context: &Context, step: Option<DeletionStep>) -> Answer {
+    // The two writers of the status take turns rather than race.
+    let _turn = context.instance.deletion_step.lock().await;
+    match context.services.cluster.persist_suspension_step(&context.instance.id, step).await {
+        Ok(()) => Answer::Persisted(step),
+        Err(error) => Answer::Failed(cluster_failure(error)),
+    }
+}
+
+/// Writes down the step that is about to begin.
+pub(super) async fn persist_deletion(context: &Context, step: DeletionStep) -> Result<(), Failure> {
+    let mut written = context.instance.deletion_step.lock().await;
+    // An application that is gone already needs no note.
+    context.services.cluster.persist_deletion_step(&context.instance.id, step).await.map_err(cluster_failure)?;
+    *written = Some(step);
+    Ok(())
+}
+
+/// Lets the `Application` go.
+pub(super) async fn remove_finalizer(context: &Context) -> Result<(), Failure> {
+    context.services.cluster.remove_finalizer(&context.instance.id).await.map(|_| ()).map_err(cluster_failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use barbless_domain::identity::ApplicationId;
+    use barbless_domain::pipeline::App;
+    use barbless_domain::release::tracking::Tracking;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    fn status(summary: &str, completed: u32) -> Status {
+        let id = ApplicationId::new("demo", "web").unwrap();
+        let mut status = App::new(id).status();
+        summary.clone_into(&mut status.summary.message);
+        if summary == "failed" {
+            status.activity = barbless_domain::status::Activity::Stalled("ManifestsApplyFailed".to_owned());
+        }
+        status.tracking = Some(Arc::new(Tracking { completed, remaining: 9, operations: Vec::new() }));
+        status
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn progress_is_gathered_and_everything_else_is_told_at_once() {
+        let wait = Duration::from_millis(300);
+        let (tell, mut statuses) = watch::channel(Some(status("applying", 1)));
+        let first = newest(&mut statuses, None).await.unwrap();
+        assert_eq!(first, status("applying", 1), "the first is written at once");
+        // Much progress is one write, of what was true last.
+        let begun = Instant::now();
+        let teller = tokio::spawn(async move {
+            for completed in 2..=20 {
+                tell.send_replace(Some(status("applying", completed)));
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+            tell
+        });
+        let second = newest(&mut statuses, Some((&first, begun + wait))).await.unwrap();
+        assert_eq!(second, status("applying", 20));
+        assert_eq!(begun.elapsed(), wait);
+        let tell = teller.await.unwrap();
+        // Other news does not wait, and takes the progress along.
+        let begun = Instant::now();
+        let far = begun + Duration::from_secs(3600);
+        tell.send_replace(Some(status("applying", 21)));
+        let teller = tokio::spawn(async move {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            tell.send_replace(Some(status("failed", 21)));
+            tell
+        });
+        assert_eq!(newest(&mut statuses, Some((&second, far))).await, Some(status("failed", 21)));
+        assert_eq!(begun.elapsed(), Duration::from_millis(20));
+        // The last word is not lost with its speaker.
+        let tell = teller.await.unwrap();
+        tell.send_replace(Some(status("failed", 22)));
+        drop(tell);
+        assert_eq!(newest(&mut statuses, Some((&status("failed", 21), far))).await, Some(status("failed", 22)));
+    }
+}

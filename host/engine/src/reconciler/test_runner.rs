@@ -1,0 +1,144 @@
+//! One run of one hook with an input that somebody made up, and what the host would make of it: for test cases.
+//!
+//! The package is loaded as for an application, and what the hook gives back passes the same checks; nothing is carried
+//! out.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use barbless_domain::event::Failure;
+use barbless_domain::grant::Scope;
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
+use barbless_domain::identity::Gvk;
+use barbless_domain::operation::Operation;
+use barbless_domain::package::Problem;
+use barbless_domain::run::{self, RunInput, RunOutcome, ValuesChange};
+use barbless_domain::snapshot::Projected;
+use barbless_domain::values::{Patches, Values};
+use serde_json::Value;
+use tokio::sync::mpsc;
+
+use super::instance::LoadedPackage;
+use super::{Context, Instance, Services, bindings, hooks, package};
+use crate::report;
+
+/// A package that is loaded for one application.
+pub struct HookTestRunner {
+    context: Arc<Context>,
+    package: Arc<LoadedPackage>,
+}
+
+/// What came of a run.
+pub struct Tried {
+    /// As the hook left it.
+    pub outcome: RunOutcome,
+    /// What would be carried out, or would have been if nothing had been refused; with their namespaces.
+    pub operations: Vec<Operation>,
+    /// Why the host would refuse what the hook gave back.
+    pub refused: Option<Failure>,
+    /// The values afterwards: as before, if the run failed.
+    pub values: Arc<Value>,
+}
+
+impl HookTestRunner {
+    /// Loads a package.
+    ///
+    /// # Errors
+    /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
+    pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
+        // Nothing is watched, so nothing is ever sent.
+        let (events, _inbox) = mpsc::channel(1);
+        let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
+        package::deploy(&context, version).await?;
+        package::load(&context, version).await?;
+        package::adopt(&context)?;
+        if context.instance.id.is_module() {
+            // They say which of its kinds are cluster-scoped.
+            Box::pin(super::crds::ensure(&context)).await?;
+        }
+        let package = context.instance.current()?;
+        Ok(Self { context, package })
+    }
+
+    /// For whom hooks run.
+    pub fn instance(&self) -> run::Instance {
+        self.context.instance.identity(&self.package.package)
+    }
+
+    /// The hooks, by name.
+    pub fn hooks(&self) -> impl Iterator<Item = &HookDeclaration> {
+        self.package.hooks.iter().map(|hook| &hook.declaration)
+    }
+
+    /// What the snapshot of a binding keeps of an object.
+    ///
+    /// # Errors
+    /// What the filter says.
+    pub async fn project(&self, hook: &str, binding: &KubernetesBinding, object: &Value) -> Result<Projected, String> {
+        bindings::project(&self.context, &self.package, hook, binding, object).await
+    }
+
+    /// Whether a kind lives in namespaces. What the cluster of the trial does not serve is taken for such a kind.
+    pub async fn is_namespaced(&self, gvk: &Gvk) -> bool {
+        let resolved = self.context.services.cluster.resolve(gvk).await;
+        resolved.map_or(Scope::Namespaced, |resource| resource.scope) == Scope::Namespaced
+    }
+
+    /// The values for these settings, before any hook has run.
+    ///
+    /// # Errors
+    /// What the schema says.
+    pub fn values(&self, settings: Value) -> Result<Values, Vec<Problem>> {
+        let bytes = self.context.services.sandbox.limits().values_bytes;
+        Values::new(Arc::clone(&self.package.package), settings, Patches::default(), None, bytes)
+            .map(|values| package::with_global(&self.context, values))
+    }
+
+    /// Runs a hook, and judges what it gives back.
+    ///
+    /// # Errors
+    /// If no component has the hook.
+    pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<Tried, Failure> {
+        let hook = &input.hook;
+        let component = self.package.components.get(hook);
+        let component =
+            component.ok_or_else(|| Failure::new("InternalError", format!("no component has a hook '{hook}'")))?;
+        let outcome = component.prepared.run(input).await;
+        let effects = outcome.effects(hook);
+        let mut operations = Vec::new();
+        let mut refused: Option<Failure> = None;
+        for operation in effects.operations {
+            match self.check(operation).await {
+                Ok(checked) => operations.push(checked),
+                Err(failure) => {
+                    operations.push(operation.clone());
+                    refused.get_or_insert(failure);
+                }
+            }
+        }
+        let mut after = Arc::clone(&values.computed().values);
+        if effects.failure.is_none() && refused.is_none() {
+            match self.after(values, hook, effects.values) {
+                Ok(changed) => after = changed,
+                Err(failure) => refused = Some(failure),
+            }
+        }
+        Ok(Tried { outcome, operations, refused, values: after })
+    }
+
+    fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {
+        let changed = values.apply_changes(hook, changes).map_err(|problems| report::failure_of(&problems))?;
+        Ok(Arc::clone(&changed.computed().values))
+    }
+
+    /// Asks the grant. A kind that the cluster of the trial does not serve, such as one of a definition of somebody else,
+    /// is judged as one that lives in namespaces.
+    async fn check(&self, operation: &Operation) -> Result<Operation, Failure> {
+        if self.context.services.cluster.resolve(&operation.target.gvk).await.is_ok() {
+            return hooks::check(&self.context, &self.package, operation).await;
+        }
+        let id = &self.context.instance.id;
+        super::permissions::check_operation(&self.context, &self.package.grant, operation, Scope::Namespaced)?;
+        Ok(operation.clone().in_namespace(id.namespace()))
+    }
+}

@@ -1,0 +1,120 @@
+//! One run of a hook for the API server. Nothing of it is carried out; its record is kept.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use barbless_domain::event::Failure;
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Trigger};
+use barbless_domain::limits::{GuestLimits, WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
+use barbless_domain::run::{InputOutline, LogLevel, LogLine, SnapshotState};
+use barbless_domain::webhook::{Reply, Review, WebhookKind};
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, timeout_at};
+
+use super::locked;
+use crate::progress::Notice;
+use crate::reconciler::instance::LoadedPackage;
+use crate::reconciler::{Context, dry_run, hooks};
+use crate::run_store::shown;
+
+/// How long after the deadline the sandbox may take to end a run, which then has a record.
+const GRACE: Duration = Duration::from_millis(100);
+
+/// Lists that stand in for snapshots, by hook and binding, each with the moment when it was begun.
+pub(super) type Lists = Mutex<BTreeMap<(String, String), Arc<(Instant, OnceCell<SnapshotState>)>>>;
+
+/// One request to a module.
+pub(super) struct Call<'a> {
+    pub(super) context: &'a Context,
+    pub(super) package: &'a Arc<LoadedPackage>,
+    pub(super) deadline: Instant,
+}
+
+impl Call<'_> {
+    pub(super) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
+        timeout_at(self.deadline + GRACE, self.recorded(hook, review)).await.unwrap_or_else(|_| {
+            Err(Failure::new("HookTimedOut", format!("hook '{hook}': did not end in time")).hint("try again"))
+        })
+    }
+
+    async fn recorded(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
+        let Self { context, package, deadline } = *self;
+        let Some((declaration, component)) = package.declaration(hook).zip(package.components.get(hook)) else {
+            return Err(Failure::new("InternalError", format!("no component has a hook '{hook}'")));
+        };
+        let kind = review.kind;
+        let (mut input, outline) = hooks::input(context, package, hook, Trigger::Review(review), 1);
+        for binding in declaration.kubernetes() {
+            let watched = input.snapshots.remove(&binding.name);
+            input.snapshots.insert(binding.name.clone(), self.snapshot(kind, declaration, binding, watched).await);
+        }
+        let (outline, input) = (InputOutline::of(&input, outline.values, outline.settings), Arc::new(input));
+        let usual = component.prepared.limits();
+        let left = u64::try_from(deadline.duration_since(Instant::now()).as_millis()).unwrap_or(u64::MAX);
+        let limits = GuestLimits { wall_ms: usual.wall_ms.min(left), log_bytes: WEBHOOK_LOG_BYTES, ..usual.clone() };
+        let mut outcome = component.prepared.with_limits(&limits).run(&input).await;
+
+        let (end, logged) = (outcome.end.clone(), !outcome.log.is_empty());
+        let mut reply = outcome.reply.take().filter(|_| end.is_ok());
+        let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
+        outcome.log.extend(reply.as_ref().map(line));
+        outcome.values.clear();
+        let record = hooks::record(context, (package, component), &input, outline, end, outcome, Vec::new());
+        if logged || reply.is_none() {
+            context.notice(Notice::Ran(Arc::clone(&record)));
+        }
+        // Whoever made the request reads this.
+        let texts = match &mut reply {
+            Some(Reply::Deny(reason)) => std::slice::from_mut(reason),
+            Some(Reply::Allow { warnings, .. }) => warnings.as_mut_slice(),
+            _ => &mut [],
+        };
+        let secrets = shown::secrets_of(&record, false);
+        texts.iter_mut().for_each(|text| *text = secrets.mask_text(text));
+        reply.ok_or_else(|| {
+            let message = secrets.mask_text(&format!("hook '{hook}', run {}: {}", record.id, record.end));
+            Failure {
+                hint: record.end.hint().map(|it| secrets.mask_text(&it)),
+                ..Failure::new(record.end.reason(), message)
+            }
+        })
+    }
+
+    /// A new leader starts the watches of a module in its turn, and what runs before may wait for its webhooks. Until then
+    /// the objects are listed.
+    async fn snapshot(
+        &self,
+        kind: WebhookKind,
+        hook: &HookDeclaration,
+        binding: &KubernetesBinding,
+        watched: Option<SnapshotState>,
+    ) -> SnapshotState {
+        let (lists, key) = (&self.context.instance.serving.lists, (hook.name.clone(), binding.name.clone()));
+        if let Some(ready @ SnapshotState::Ready(_)) = watched {
+            locked(lists).remove(&key);
+            return ready;
+        }
+        if kind == WebhookKind::Conversion && self.converts_group_of(binding) {
+            return SnapshotState::NotSynchronised("its list may wait for this conversion".to_owned());
+        }
+        let list = {
+            let mut lists = locked(lists);
+            lists.retain(|_, list| list.0.elapsed() < WEBHOOK_LIST_AGE);
+            Arc::clone(lists.entry(key).or_insert_with(|| Arc::new((Instant::now(), OnceCell::new()))))
+        };
+        let listing = || async {
+            match Box::pin(dry_run::listed(self.context, self.package, hook, binding)).await {
+                Ok(mut store) => store.view(),
+                Err(failure) => SnapshotState::NotSynchronised(failure.message),
+            }
+        };
+        list.1.get_or_init(listing).await.clone()
+    }
+
+    fn converts_group_of(&self, binding: &KubernetesBinding) -> bool {
+        let group = binding.api_version.split_once('/').map(|(group, _)| group);
+        let mut conversions = self.package.hooks.iter().flat_map(|hook| hook.declaration.conversions());
+        conversions.any(|it| it.crd_name.split_once('.').map(|(_, group)| group) == group)
+    }
+}

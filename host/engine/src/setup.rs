@@ -1,0 +1,97 @@
+//! Creates the sandbox and the Kubernetes client of a process.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use barbless_sandbox::{Compiler, Config, Sandbox};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use tower::ServiceBuilder;
+
+use crate::report::{Exit, Report};
+
+/// A sandbox whose compiler is this program again, as a child with nothing but its standard streams.
+///
+/// # Errors
+/// If the engine or the cache folder cannot be set up.
+pub fn sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
+    let program = std::env::current_exe()
+        .map_err(|error| Report::new("InternalError", format!("finding the path of this program: {error}")))?;
+    sandbox_with(program, cache)
+}
+
+/// The same with another program that has the hidden command.
+///
+/// # Errors
+/// If the engine or the cache folder cannot be set up.
+pub fn sandbox_with(program: PathBuf, cache: Option<PathBuf>) -> Result<Sandbox, Report> {
+    let mut config = Config::new(Compiler::Child { program, args: vec![OsString::from("compile-component")] });
+    config.cache = cache;
+    Sandbox::new(config).map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))
+}
+
+/// Where compiled components are kept unless a data folder is given: the user's cache folder, if there is one.
+#[must_use]
+pub fn default_cache() -> Option<PathBuf> {
+    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let base = set("XDG_CACHE_HOME").or_else(|| set("HOME").map(|home| home.join(".cache")))?;
+    Some(base.join("barbless").join("components"))
+}
+
+/// How to reach a cluster, found as kubectl does: by this kubeconfig, that of `KUBECONFIG` or of the user, or else as the
+/// Pod that this runs in. With the cluster in words.
+///
+/// # Errors
+/// `BadKubeconfig`.
+pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Config, String), Report> {
+    let kubeconfig = match path {
+        Some(path) => Kubeconfig::read_from(path).map_err(|error| {
+            let report = bad_kubeconfig(&error).at(path.display().to_string());
+            if path.exists() { report } else { report.exit(Exit::NotFound) }
+        }),
+        None => Kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
+    };
+    let is_named =
+        path.is_some() || context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty());
+    let (mut config, context) = match kubeconfig {
+        Ok(kubeconfig) => {
+            let context = context.map(str::to_owned).or_else(|| kubeconfig.current_context.clone());
+            let options = KubeConfigOptions { context: context.clone(), ..KubeConfigOptions::default() };
+            let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
+            (config.map_err(|error| bad_kubeconfig(&error))?, context.unwrap_or_default())
+        }
+        Err(report) if is_named => return Err(report),
+        Err(report) => (kube::Config::incluster().map_err(|_| report)?, "in-cluster".to_owned()),
+    };
+    // A cluster asks again by itself, and knows when it did.
+    config.default_retry = false;
+    let words = format!("{context:?} at {}", config.cluster_url);
+    Ok((config, words))
+}
+
+/// A client of the cluster of [`kube_config`], and the cluster in words.
+///
+/// # Errors
+/// `BadKubeconfig`.
+pub async fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Client, String), Report> {
+    let (config, words) = kube_config(path, context).await?;
+    Ok((kube::Client::try_from(config).map_err(|error| bad_kubeconfig(&error))?, words))
+}
+
+fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {
+    // The parser's message quotes the surrounding lines, and so the credentials.
+    if let Some(KubeconfigError::Parse(error)) = error.downcast_ref() {
+        let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
+        return Report::new("BadKubeconfig", format!("the kubeconfig is malformed{}", place.unwrap_or_default()))
+            .hint("correct it, or give another one with --kubeconfig");
+    }
+    Report::of("BadKubeconfig", error).hint("give a kubeconfig with --kubeconfig")
+}
+
+/// A client that asks a router, with a namespace for what names none.
+#[must_use]
+pub fn client_by(router: axum::Router, namespace: &str) -> kube::Client {
+    let service = ServiceBuilder::new()
+        .map_request(|request: axum::http::Request<kube::client::Body>| request.map(axum::body::Body::new))
+        .service(router);
+    kube::Client::new(service, namespace)
+}

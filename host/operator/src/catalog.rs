@@ -1,0 +1,223 @@
+//! Where packages come from: folders, OCI layouts, and the registries of PackageRepositories.
+//!
+//! Every replica can fetch. The leader also scans repositories, and keeps ApplicationPackageVersions and
+//! ApplicationPackages up to date ([`Catalogue::run`]). A fetch never waits for a scan; if there has been one, it asks for
+//! the digest that the scan found, not for the tag.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use barbless_cluster::Cluster;
+use barbless_domain::catalogue::repository::Repository;
+use barbless_domain::catalogue::usage::Kind;
+use barbless_domain::catalogue::{Published, VersionId, metadata};
+use barbless_domain::event::Failure;
+use barbless_domain::package::PackageSource;
+use barbless_engine::bundle::Bundles;
+use barbless_engine::process::blocking;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use serde_json::Value;
+use tokio::sync::{OnceCell, Semaphore, watch};
+
+use disk::{CACHE_BYTES, Cached, Disk};
+use folders::Listing;
+use image::{Image, Part};
+use memory::{Memory, Wanted};
+use registry::Registry;
+
+mod archive;
+pub mod controller;
+mod disk;
+mod folders;
+pub mod image;
+pub mod layout;
+mod memory;
+pub mod push;
+mod reach;
+pub mod registry;
+pub mod scan;
+#[cfg(test)]
+mod tests;
+
+pub use barbless_domain::catalogue::LOCAL;
+
+/// Bundles that are fetched from one repository at a time; each is in memory twice while it is unpacked.
+const DOWNLOADS: usize = 4;
+/// Pause after the API server did not answer, in milliseconds.
+const RETRY_MS: u64 = 5_000;
+
+/// The packages that an operator can install. A clone is cheap and shares everything.
+#[derive(Clone)]
+pub struct Catalogue(Arc<Inner>);
+
+struct Inner {
+    cluster: Cluster,
+    folders: Vec<PathBuf>,
+    disk: Option<Disk>,
+    memory: Memory,
+    /// The newest spec of each PackageRepository. That of a deleted one stays: its applications still render.
+    remotes: Mutex<BTreeMap<String, Arc<Remote>>>,
+    changes: watch::Sender<u64>,
+}
+
+/// One generation of a PackageRepository.
+struct Remote {
+    repository: Repository,
+    registry: OnceCell<Registry>,
+    downloads: Semaphore,
+}
+
+impl Remote {
+    async fn registry(&self) -> Result<&Registry, Failure> {
+        let access = self.repository.access.clone()?;
+        self.registry.get_or_try_init(|| blocking(move || Registry::new(access))).await
+    }
+}
+
+impl std::fmt::Debug for Catalogue {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Catalogue").field("folders", &self.0.folders).finish_non_exhaustive()
+    }
+}
+
+impl Catalogue {
+    /// The packages in `folders` and in the PackageRepositories of a cluster. Downloads are kept in `cache`.
+    #[must_use]
+    pub fn new(cluster: Cluster, folders: Vec<PathBuf>, cache: Option<PathBuf>) -> Self {
+        let disk = cache.map(|folder| Disk { folder, bytes_max: CACHE_BYTES });
+        let (memory, remotes, changes) = Default::default();
+        Self(Arc::new(Inner { cluster, folders, disk, memory, remotes, changes }))
+    }
+
+    /// The bundles of a package. No repository is [`LOCAL`].
+    #[must_use]
+    pub fn bundles(&self, repository: Option<&str>, package: &str) -> Arc<dyn Bundles> {
+        Arc::new(OfPackage {
+            catalogue: self.clone(),
+            repository: repository.map(str::to_owned),
+            package: package.to_owned(),
+        })
+    }
+
+    /// Ticks when a fetch that failed may now succeed, and when [`Bundles::registry`] may have changed.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        self.0.changes.subscribe()
+    }
+
+    /// What the leader does; it never ends. An operator of one namespace only follows changes: the objects of the catalogue
+    /// belong to the whole cluster, and it does not see all their users.
+    pub async fn run(&self, fenced: Cluster, watch_namespace: Option<String>) {
+        controller::run(self, watch_namespace.is_none().then_some(fenced)).boxed().await;
+    }
+
+    /// The files of a version.
+    ///
+    /// # Errors
+    /// If there is no such version, it cannot be had, or it is no bundle. Failures that pass have `retry_after_ms`.
+    pub async fn fetch(&self, id: &VersionId) -> Result<PackageSource, Failure> {
+        let fetch =
+            if id.repository() == LOCAL { self.read(id.clone()).boxed() } else { self.download(id.clone()).boxed() };
+        fetch.await.map_err(|failure| about(id, failure))
+    }
+
+    async fn read(&self, id: VersionId) -> Result<PackageSource, Failure> {
+        let (inner, sought) = (Arc::clone(&self.0), id.clone());
+        let find = move || {
+            Listing::of(&inner.folders, Some(sought.package())).find(&sought).map(|place| (place.stamp(), place))
+        };
+        let (stamp, place) = blocking(find).await?;
+        let wanted = Wanted { id: id.clone(), origin: String::new(), digest: Some(stamp.clone()) };
+        self.0.memory.get(wanted, Box::pin(async move { Ok((confirmed(id, place.read().await?).await?, stamp)) })).await
+    }
+
+    async fn download(&self, id: VersionId) -> Result<PackageSource, Failure> {
+        let Inner { cluster, disk, memory, .. } = &*self.0;
+        let object =
+            cluster.catalogue_object(Kind::Repository, id.repository()).await.map_err(|error| api_failure(&error))?;
+        let object = object.ok_or_else(|| {
+            Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
+                .hint("`kubectl get packagerepositories` lists those for spec.packageRepositoryName")
+        })?;
+        let remote = self.remote(Repository::of(&object));
+        let address = remote.repository.access.clone()?.address();
+        let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
+        let pin = published.and_then(|it| Some(Published::of(&it)?.pin(&address)?.to_owned()));
+        let origin = format!("{} {}", remote.repository.meta.uid, remote.repository.generation);
+        let (wanted, disk) = (Wanted { id: id.clone(), origin, digest: pin.clone() }, disk.clone());
+        let fetch = async move {
+            let _turn = remote.downloads.acquire().await;
+            let (store, tag) = (remote.registry().await?, id.tag());
+            let root = pin.as_deref().map_or(Part::Tag(&tag), Part::Manifest);
+            let scope = format!("{} {address}", id.repository());
+            let (image, digest) = match &disk {
+                Some(disk) => Image::read(&Cached { disk, scope, store }, id.package(), root).await?,
+                None => Image::read(store, id.package(), root).await?,
+            };
+            Ok((confirmed(id, image.unpack().await?).await?, digest))
+        };
+        memory.get(wanted, Box::pin(fetch)).await
+    }
+
+    /// Takes note of a PackageRepository, and gives its newest generation: reads and the watch overtake each other.
+    fn remote(&self, repository: Repository) -> Arc<Remote> {
+        let mut remotes = locked(&self.0.remotes);
+        let known = remotes.get(&repository.meta.name);
+        if let Some(known) = known.filter(|it| {
+            it.repository.meta.uid == repository.meta.uid && it.repository.generation >= repository.generation
+        }) {
+            return Arc::clone(known);
+        }
+        let remote = Arc::new(Remote { repository, registry: OnceCell::new(), downloads: Semaphore::new(DOWNLOADS) });
+        // A typing error in the spec must not take the addresses of their images from running applications.
+        if remote.repository.access.is_ok() {
+            remotes.insert(remote.repository.meta.name.clone(), Arc::clone(&remote));
+            drop(remotes);
+            self.changed();
+        }
+        remote
+    }
+
+    fn changed(&self) {
+        self.0.changes.send_modify(|count| *count += 1);
+    }
+}
+
+struct OfPackage {
+    catalogue: Catalogue,
+    repository: Option<String>,
+    package: String,
+}
+
+impl Bundles for OfPackage {
+    fn fetch<'a>(&'a self, version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async move {
+            self.catalogue.fetch(&VersionId::new(self.repository.as_deref(), &self.package, version)?).await
+        })
+    }
+
+    fn registry(&self, namespace: &str) -> Option<Value> {
+        let remote = Arc::clone(locked(&self.catalogue.0.remotes).get(self.repository.as_ref()?)?);
+        remote.repository.for_templates(namespace)
+    }
+}
+
+async fn confirmed(id: VersionId, source: PackageSource) -> Result<PackageSource, Failure> {
+    blocking(move || metadata::confirm(&id, &source).map(|()| source)).await
+}
+
+fn about(id: &VersionId, failure: Failure) -> Failure {
+    Failure { message: format!("package {id}: {}", failure.message), ..failure }
+}
+
+/// A failure of the API server, as one that passes.
+pub(crate) fn api_failure(error: &barbless_cluster::Error) -> Failure {
+    Failure { retry_after_ms: Some(RETRY_MS), ..Failure::new(error.reason(), error.chain()) }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // These are caches: whatever a panic leaves in them is usable.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,176 @@
+//! What the leader does for the catalogue: a task for each repository, one for the folders, one for who uses what.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::{Cluster, Observation};
+use barbless_domain::catalogue::repository::Repository;
+use barbless_domain::catalogue::usage::{self, Kind, Objects, User};
+use barbless_domain::catalogue::{Meta, Published};
+use barbless_engine::process::blocking;
+use futures::{FutureExt as _, StreamExt as _};
+use serde_json::Value;
+use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::Catalogue;
+use super::folders::Listing;
+use super::scan::Scanner;
+
+/// Between two looks at the folders.
+const FOLDER_POLL: Duration = Duration::from_secs(3);
+/// Changes are collected for this long, so that 500 new applications are a few writes of one counter.
+const BATCH: Duration = Duration::from_secs(1);
+/// After a write that failed.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// What is kept of all objects of a kind, by namespace and name; nothing until they are listed.
+#[derive(Clone)]
+pub(super) struct Reflector<T> {
+    state: watch::Receiver<Option<BTreeMap<String, T>>>,
+    _task: Arc<AbortOnDropHandle<()>>,
+}
+
+impl<T: Clone + PartialEq + Send + Sync + 'static> Reflector<T> {
+    fn start(cluster: &Cluster, kind: Kind, keep: fn(&Value) -> Option<T>) -> Self {
+        let (sender, state) = watch::channel(None::<BTreeMap<String, T>>);
+        let mut seen = cluster.observe_catalogue(kind);
+        let task = tokio::spawn(async move {
+            let key = |object: &Value| format!("{}/{}", object["metadata"]["namespace"], object["metadata"]["name"]);
+            let set = |object: &Value, new: Option<T>| {
+                sender.send_if_modified(|state| match (state, new) {
+                    (Some(all), Some(new)) => all.insert(key(object), new.clone()) != Some(new),
+                    (Some(all), None) => all.remove(&key(object)).is_some(),
+                    (None, _) => false,
+                });
+            };
+            let mut listed = BTreeMap::new();
+            while let Some(observation) = seen.next().await {
+                match observation {
+                    Observation::ListBegins => listed.clear(),
+                    Observation::Listed(object) => listed.extend(keep(&object).map(|kept| (key(&object), kept))),
+                    Observation::ListEnds => drop(sender.send_replace(Some(std::mem::take(&mut listed)))),
+                    Observation::Applied(object) => set(&object, keep(&object)),
+                    Observation::Deleted(object) => set(&object, None),
+                    Observation::Failed { reason, message } => {
+                        tracing::warn!(?kind, reason, error = message, "watching the catalogue")
+                    }
+                }
+            }
+        });
+        Self { state, _task: Arc::new(AbortOnDropHandle::new(task)) }
+    }
+
+    /// All objects, once they are listed.
+    pub(super) async fn all(&mut self) -> Vec<T> {
+        loop {
+            if let Some(all) = &*self.state.borrow_and_update() {
+                return all.values().cloned().collect();
+            }
+            self.changed().await;
+        }
+    }
+
+    async fn changed(&mut self) {
+        if self.state.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+/// Never ends. Without a cluster to write to, it only tells applications of changes.
+pub async fn run(catalogue: &Catalogue, fenced: Option<Cluster>) {
+    let cluster = &catalogue.0.cluster;
+    let repositories = Reflector::start(cluster, Kind::Repository, |it| Some(Repository::of(it)));
+    let scanner = fenced
+        .map(|fenced| Scanner { cluster: fenced, versions: Reflector::start(cluster, Kind::Version, Published::of) });
+    let usage = scanner.clone().map(|scanner| count_users(scanner, repositories.clone()).boxed());
+    let others = [
+        follow_repositories(catalogue, scanner.clone(), repositories).boxed(),
+        follow_folders(catalogue, scanner).boxed(),
+    ];
+    futures::future::join_all(others.into_iter().chain(usage)).await;
+}
+
+/// A new spec or request cancels the scan that is running: that one may hang on the old address.
+async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mut repositories: Reflector<Repository>) {
+    let mut tasks = BTreeMap::new();
+    loop {
+        let mut before = std::mem::take(&mut tasks);
+        for repository in repositories.all().await {
+            let key = (repository.meta.uid.clone(), repository.generation, repository.scan_request.clone());
+            let remote = catalogue.remote(repository);
+            let Some(mut scanner) = scanner.clone() else { continue };
+            let catalogue = catalogue.clone();
+            let scans = async move {
+                let mut failures = 0;
+                loop {
+                    failures = if scanner.registry(&remote).boxed().await { 0 } else { failures + 1 };
+                    catalogue.changed();
+                    tokio::time::sleep(remote.repository.scan_pause(failures)).await;
+                }
+            };
+            let task: AbortOnDropHandle<()> =
+                before.remove(&key).unwrap_or_else(|| AbortOnDropHandle::new(tokio::spawn(scans)));
+            tasks.insert(key, task);
+        }
+        drop(before);
+        repositories.changed().await;
+    }
+}
+
+async fn follow_folders(catalogue: &Catalogue, mut scanner: Option<Scanner>) {
+    let (mut seen, mut published) = (None, BTreeMap::new());
+    loop {
+        let folders = catalogue.0.folders.clone();
+        let look = move || {
+            let Listing { versions, unreadable } = Listing::of(&folders, None);
+            Ok((
+                versions.into_iter().map(|(id, place)| (id, (place.stamp(), place))).collect::<BTreeMap<_, _>>(),
+                unreadable,
+            ))
+        };
+        if let Ok(found) = blocking(look).await {
+            if seen.as_ref() != Some(&found) {
+                found.1.iter().for_each(|why| tracing::warn!(why, "a folder of --packages is skipped"));
+                catalogue.changed();
+            }
+            if let Some(scanner) = &mut scanner {
+                scanner.folders(&found.0, &mut published).boxed().await;
+            }
+            seen = Some(found);
+        }
+        tokio::time::sleep(FOLDER_POLL).await;
+    }
+}
+
+async fn count_users(Scanner { cluster, mut versions }: Scanner, mut repositories: Reflector<Repository>) {
+    let mut users = Reflector::start(&cluster, Kind::Application, |it| Some(User::of(it)));
+    let mut packages = Reflector::start(&cluster, Kind::Package, |it| Some((Meta::of(it), it["status"].clone())));
+    loop {
+        // Repositories after versions: a version is published after its repository was seen, so none looks abandoned.
+        let writes = usage::plan(&Objects {
+            packages: packages.all().await,
+            versions: versions.all().await,
+            repositories: repositories.all().await,
+            users: users.all().await,
+        });
+        for write in &writes {
+            // A conflict only says that a watch is behind.
+            if let Err(error) = cluster.write_catalogue(write).boxed().await
+                && !matches!(error.code(), Some(404 | 409))
+            {
+                tracing::warn!(reason = error.reason(), error = error.chain(), "updating the catalogue");
+            }
+        }
+        tokio::select! {
+            () = packages.changed() => {}
+            () = versions.changed() => {}
+            () = repositories.changed() => {}
+            () = users.changed() => {}
+            () = tokio::time::sleep(RETRY), if !writes.is_empty() => {}
+        }
+        tokio::time::sleep(BATCH).await;
+    }
+}

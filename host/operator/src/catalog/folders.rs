@@ -1,0 +1,191 @@
+//! The repository `local`: packages at `DIR`, `DIR/NAME` or `DIR/NAME/VERSION`, and OCI layouts at `DIR` or `DIR/ANY`.
+//! A chart archive is `DIR` itself, `DIR/NAME-VERSION.tgz` or `DIR/NAME/ANY.tgz`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
+use barbless_domain::event::Failure;
+use barbless_domain::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
+use barbless_domain::package::chart::{CHART, package_name};
+use barbless_domain::package::{MANIFEST, Manifest, PackageSource};
+use barbless_domain::requirement::parse_version;
+use barbless_engine::bundle::{self, chart, chart_files};
+use barbless_engine::process::blocking;
+
+use super::image::{DOCUMENT_BYTES, Image, Part};
+use super::layout::{Layout, read_file};
+
+/// Where a version is on this machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Place {
+    /// Or a chart archive.
+    Folder(PathBuf),
+    /// With the digest of its manifest.
+    Layout(Layout, String),
+}
+
+impl Place {
+    /// A text that changes when the files do, made without reading them.
+    pub(super) fn stamp(&self) -> String {
+        let folder = match self {
+            Self::Layout(_, digest) => return digest.clone(),
+            Self::Folder(folder) => folder,
+        };
+        let mut hasher = DefaultHasher::new();
+        let mut visit = |path: &Path, _: &str| {
+            (path, path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))).hash(&mut hasher);
+            Ok(())
+        };
+        let walked = if chart::is_archive(folder) {
+            visit(folder, "")
+        } else if chart::is_chart(folder) {
+            chart_files::walk(folder, chart_files::Selection::Package, visit)
+        } else {
+            bundle::walk(folder, "", visit)
+        };
+        walked.is_ok().hash(&mut hasher);
+        hasher.finish().to_string()
+    }
+
+    pub(super) async fn read(self) -> Result<PackageSource, Failure> {
+        match self {
+            Self::Folder(folder) => blocking(move || Ok(bundle::read_application(&folder)?)).await,
+            Self::Layout(layout, digest) => Image::read(&layout, "", Part::Manifest(&digest)).await?.0.unpack().await,
+        }
+    }
+}
+
+/// What folders hold. Of two places of a version the first counts.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) versions: BTreeMap<VersionId, Place>,
+    /// What looks like a package or a layout and cannot be read.
+    pub(super) unreadable: Vec<String>,
+}
+
+impl Listing {
+    /// All versions; with a name, folders of other packages are not opened.
+    pub(super) fn of(folders: &[PathBuf], only: Option<&str>) -> Self {
+        let mut listing = Self::default();
+        for folder in folders {
+            if listing.layout(folder) || listing.package(folder, None) {
+                continue;
+            }
+            for child in listing.children(folder, PACKAGES_PER_REPOSITORY) {
+                let Some(name) = name_of(&child) else { continue };
+                let name = name.as_str();
+                if listing.layout(&child)
+                    || only.is_some_and(|only| only != name)
+                    || listing.package(&child, Some(name))
+                {
+                    continue;
+                }
+                for version in listing.children(&child, VERSIONS_PER_PACKAGE) {
+                    listing.package(&version, Some(name));
+                }
+            }
+        }
+        listing
+    }
+
+    /// Where a version is, or what there is instead.
+    pub(super) fn find(mut self, id: &VersionId) -> Result<Place, Failure> {
+        if let Some(place) = self.versions.remove(id) {
+            return Ok(place);
+        }
+        let others: Vec<_> =
+            self.versions.keys().rev().filter(|it| it.package() == id.package()).take(10).map(VersionId::tag).collect();
+        let mut failure = if others.is_empty() {
+            Failure::new("PackageNotFound", "no folder of --packages has this package")
+                .hint("check spec.packageName and that the folder has that name, or name a PackageRepository in spec.packageRepositoryName")
+        } else {
+            Failure::new("VersionNotFound", format!("the folders of --packages have only {}", others.join(", ")))
+                .hint("set spec.packageVersion to one of them")
+        };
+        failure.message.extend(self.unreadable.iter().take(3).flat_map(|why| ["; skipped ", why]));
+        Err(failure)
+    }
+
+    /// Takes the bundles of a folder if it is a layout, and says whether it is.
+    fn layout(&mut self, folder: &Path) -> bool {
+        let Some(layout) = Layout::at(folder) else { return false };
+        for (id, digest) in
+            layout.bundles().map_err(|failure| self.unreadable.push(failure.message)).unwrap_or_default()
+        {
+            self.versions.entry(id).or_insert_with(|| Place::Layout(layout.clone(), digest));
+        }
+        true
+    }
+
+    /// Takes a folder if it is a package, and says whether it is. Grants go by name, so a package cannot take that of
+    /// another folder.
+    fn package(&mut self, folder: &Path, name: Option<&str>) -> bool {
+        let is_chart = chart::is_chart(folder);
+        let path = if is_chart { folder.to_owned() } else { folder.join(MANIFEST) };
+        if !path.exists() {
+            return false;
+        }
+        let shown = path.display().to_string();
+        let found = if is_chart {
+            chart_id(folder)
+        } else {
+            read_file(&path, DOCUMENT_BYTES).map_err(|failure| failure.message).and_then(|bytes| {
+                metadata::declared(LOCAL, Some(&bytes)).ok_or_else(|| {
+                    let problems =
+                        Manifest::parse(&shown, &barbless_yaml::decode_lossy(&bytes)).err().unwrap_or_default();
+                    problems.first().map_or_else(|| shown.clone(), ToString::to_string)
+                })
+            })
+        };
+        match found {
+            Ok(id) if name.is_none_or(|name| name == id.package()) => {
+                self.versions.entry(id).or_insert_with(|| Place::Folder(folder.to_owned()));
+            }
+            Ok(id) => {
+                self.unreadable.push(format!("{shown}: the name '{}' is not that of its folder or file", id.package()))
+            }
+            Err(why) => self.unreadable.push(why),
+        }
+        true
+    }
+
+    fn children(&mut self, folder: &Path, most: usize) -> Vec<PathBuf> {
+        let entries =
+            fs::read_dir(folder).map_err(|error| self.unreadable.push(format!("{}: {error}", folder.display())));
+        let visible =
+            entries.into_iter().flatten().flatten().filter(|it| !bundle::is_hidden(&it.file_name().to_string_lossy()));
+        let mut children: Vec<_> =
+            visible.map(|it| it.path()).filter(|it| it.is_dir() || chart::is_archive(it)).take(most + 1).collect();
+        if children.len() > most {
+            self.unreadable.push(format!("{}: folders beyond the first {most}", folder.display()));
+        }
+        children.sort();
+        children
+    }
+}
+
+/// The package that a folder or archive may hold. `helm package` names an archive `NAME-VERSION.tgz`.
+fn name_of(path: &Path) -> Option<String> {
+    let name = path.file_name()?.to_str()?;
+    if path.is_dir() {
+        return Some(if path.join(CHART).is_file() { package_name(name) } else { name.to_owned() });
+    }
+    let stem = name.trim_end_matches(".tgz").trim_end_matches(".tar.gz");
+    // A name may have a number between hyphens, but a version has a dot before its first hyphen.
+    let is_version = |it: &str| it.split('-').next().is_some_and(|it| it.contains('.') && parse_version(it).is_ok());
+    let end = stem.match_indices('-').map(|(at, _)| at).find(|at| is_version(&stem[at + 1..]));
+    Some(package_name(&stem[..end.unwrap_or(stem.len())]))
+}
+
+fn chart_id(path: &Path) -> Result<VersionId, String> {
+    let id = || {
+        let manifest =
+            chart::metadata(path)?.manifest().map_err(|problems| barbless_engine::report::failure_of(&problems))?;
+        VersionId::new(Some(LOCAL), &manifest.name, &manifest.version.to_string())
+    };
+    id().map_err(|failure| format!("{}: {}", path.display(), failure.message))
+}

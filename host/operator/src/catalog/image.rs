@@ -1,0 +1,172 @@
+//! An OCI image that holds files. Wherever it is read from, digests and sizes are verified here, before it is unpacked.
+
+use barbless_domain::event::Failure;
+use barbless_domain::package::PackageSource;
+use barbless_engine::process::blocking;
+use oci_client::manifest::{
+    IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE, IMAGE_DOCKER_LAYER_TAR_MEDIA_TYPE,
+    IMAGE_LAYER_GZIP_MEDIA_TYPE, IMAGE_LAYER_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE, OciDescriptor, OciManifest,
+};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use super::archive;
+
+/// Bytes of a manifest, an index or a list of tags: what the distribution specification expects registries to take.
+pub const DOCUMENT_BYTES: u64 = 4 * 1024 * 1024;
+/// Bytes of all blobs of an image. Components and text compress to less than half.
+const IMAGE_BYTES: u64 = barbless_engine::bundle::PACKAGE_BYTES / 2;
+/// Layers of an image; ours have one, those of a container build a few.
+const LAYERS: usize = 32;
+const LAYER_TYPES: [&str; 4] = [
+    IMAGE_LAYER_GZIP_MEDIA_TYPE,
+    IMAGE_LAYER_MEDIA_TYPE,
+    IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE,
+    IMAGE_DOCKER_LAYER_TAR_MEDIA_TYPE,
+];
+
+/// A part of an image.
+#[derive(Debug, Clone, Copy)]
+pub enum Part<'a> {
+    /// The manifest that a tag points to.
+    Tag(&'a str),
+    /// The manifest of a digest.
+    Manifest(&'a str),
+    /// The blob of a digest, which is said to have this size.
+    Blob(&'a str, u64),
+}
+
+impl Part<'_> {
+    /// The tag or digest, and the most bytes that may be read.
+    pub(super) fn name_and_bound(&self) -> (&str, u64) {
+        match *self {
+            Self::Tag(name) | Self::Manifest(name) => (name, DOCUMENT_BYTES),
+            Self::Blob(digest, size) => (digest, size),
+        }
+    }
+
+    /// Whether these are its bytes.
+    pub(super) fn verify(self, bytes: &[u8]) -> Result<(), Failure> {
+        let (reason, message) = match self {
+            Self::Blob(wanted, size) if bytes.len() as u64 != size => {
+                ("SizeMismatch", format!("{wanted} has {} bytes, not {size}", bytes.len()))
+            }
+            Self::Blob(wanted, _) | Self::Manifest(wanted) if digest(bytes) != wanted => {
+                ("DigestMismatch", format!("the content of {wanted} has another digest"))
+            }
+            _ => return Ok(()),
+        };
+        Err(Failure::new(reason, message).hint("the image is damaged or was tampered with: publish it again"))
+    }
+}
+
+/// Where images are. Nothing that it gives is trusted.
+pub trait Store: Sync {
+    /// Reads a part of an image of the repository at `path`, within the bound of the part.
+    fn read(&self, path: &str, part: Part<'_>) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
+}
+
+/// An image whose parts match their digests.
+#[derive(Debug, Clone)]
+pub struct Image {
+    pub manifest: Vec<u8>,
+    pub(super) media_type: String,
+    /// The configuration, then the layers.
+    pub(super) blobs: Vec<Vec<u8>>,
+}
+
+impl Image {
+    /// An image with one layer. It is an ordinary container image, which every registry and mirroring tool takes.
+    pub fn of(source: &PackageSource) -> Result<Self, Failure> {
+        let (layer, diff_id) =
+            archive::pack(source).map_err(|error| Failure::new("BadArchive", format!("packing: {error}")))?;
+        let config =
+            json!({"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": [diff_id]}});
+        let config = config.to_string().into_bytes();
+        within_bounds(1, (layer.len() + config.len()) as u64)?;
+        let manifest = json!({
+            "schemaVersion": 2, "mediaType": OCI_IMAGE_MEDIA_TYPE, "config": descriptor(IMAGE_CONFIG_MEDIA_TYPE, &config),
+            "layers": [descriptor(IMAGE_LAYER_GZIP_MEDIA_TYPE, &layer)],
+        });
+        Ok(Self {
+            manifest: manifest.to_string().into_bytes(),
+            media_type: OCI_IMAGE_MEDIA_TYPE.to_owned(),
+            blobs: vec![config, layer],
+        })
+    }
+
+    /// Reads the image of a tag or a digest. Also gives the digest of what was asked for, which may be an index.
+    pub async fn read(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Self, String), Failure> {
+        let parse = |bytes: &[u8]| {
+            serde_json::from_slice(bytes).map_err(|_| bad("its manifest is neither that of an OCI image nor an index"))
+        };
+        let mut manifest = verified(store, path, root).await?;
+        let root = digest(&manifest);
+        if let OciManifest::ImageIndex(index) = parse(&manifest)? {
+            // Not the platform of this machine: all replicas must see the same files.
+            let entry = oci_client::client::linux_amd64_resolver(&index.manifests)
+                .or_else(|| index.manifests.iter().find(|it| it.platform.is_none()).map(|it| it.digest.clone()))
+                .ok_or_else(|| bad("its index has no entry for linux/amd64 or for any platform"))?;
+            manifest = verified(store, path, Part::Manifest(&entry)).await?;
+        }
+        let OciManifest::Image(parsed) = parse(&manifest)? else { return Err(bad("its index leads to another index")) };
+        if let Some(layer) = parsed.layers.iter().find(|it| !LAYER_TYPES.contains(&it.media_type.as_str())) {
+            return Err(bad(&format!("a layer is of type {:.100}, not tar or tar+gzip", layer.media_type)));
+        }
+        let size = |blob: &OciDescriptor| u64::try_from(blob.size).unwrap_or(u64::MAX);
+        within_bounds(
+            parsed.layers.len(),
+            parsed.layers.iter().map(size).fold(size(&parsed.config), u64::saturating_add),
+        )?;
+        let mut blobs = Vec::new();
+        // The `urls` of a descriptor are never followed.
+        for blob in std::iter::once(parsed.config).chain(parsed.layers) {
+            blobs.push(verified(store, path, Part::Blob(&blob.digest, size(&blob))).await?);
+        }
+        let media_type = parsed.media_type.unwrap_or_else(|| OCI_IMAGE_MEDIA_TYPE.to_owned());
+        Ok((Self { manifest, media_type, blobs }, root))
+    }
+
+    /// Its files.
+    pub async fn unpack(self) -> Result<PackageSource, Failure> {
+        blocking(move || archive::unpack(self.blobs.get(1..).unwrap_or_default())).await
+    }
+}
+
+async fn verified(store: &impl Store, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
+    if let Part::Manifest(digest) | Part::Blob(digest, _) = part {
+        hex_of(digest)?;
+    }
+    let bytes = store.read(path, part).await?;
+    part.verify(&bytes).map(|()| bytes)
+}
+
+fn within_bounds(layers: usize, bytes: u64) -> Result<(), Failure> {
+    if layers <= LAYERS && bytes <= IMAGE_BYTES {
+        return Ok(());
+    }
+    let message = format!("the image has {layers} layers and {bytes} bytes; the limits are {LAYERS} and {IMAGE_BYTES}");
+    Err(Failure::new("BundleTooLarge", message).hint("keep large data in container images"))
+}
+
+fn bad(why: &str) -> Failure {
+    Failure::new("BadImage", format!("the image is no bundle: {why}")).hint("`barbless package build` makes one")
+}
+
+pub(super) fn descriptor(media_type: &str, bytes: &[u8]) -> serde_json::Value {
+    json!({"mediaType": media_type, "digest": digest(bytes), "size": bytes.len()})
+}
+
+/// `sha256:…`.
+pub fn digest(bytes: &[u8]) -> String {
+    barbless_domain::package::hex(&Sha256::digest(bytes))
+}
+
+/// The digits of a digest, which are safe in a path and a URL.
+pub(super) fn hex_of(digest: &str) -> Result<&str, Failure> {
+    let is_hex = |it: &&str| it.len() == 64 && it.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    digest
+        .strip_prefix("sha256:")
+        .filter(is_hex)
+        .ok_or_else(|| bad("a digest is not 'sha256:' and 64 hexadecimal digits"))
+}

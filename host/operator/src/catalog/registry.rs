@@ -1,0 +1,261 @@
+//! Reads from an OCI registry that may be hostile: every answer is bounded in bytes and time, and every address that the
+//! registry names is checked. Why this is not `oci-client`: docs/internals/decisions/0012-registries-are-not-trusted.md.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use barbless_domain::catalogue::repository::{Access, Credentials};
+use barbless_domain::event::Failure;
+use barbless_engine::report::chain;
+use oci_client::manifest::{
+    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
+};
+use reqwest::{Response, StatusCode, Url, header};
+use serde::Deserialize;
+
+use super::image::{DOCUMENT_BYTES, Part, Store};
+use super::locked;
+use super::reach::{Reach, literal};
+
+/// Reason of the failure for what a registry does not have.
+pub const NOT_FOUND: &str = "VersionNotFound";
+/// For a connection, and between two pieces of an answer.
+pub(super) const SILENCE: Duration = Duration::from_secs(30);
+/// For all of an answer, beside [`SILENCE`], so that a trickle ends too.
+const BYTES_PER_SECOND_MIN: u64 = 128 * 1024;
+/// Before the next attempt when a registry is down; the back-off of an application would grow to hours.
+const RETRY_MS: u64 = 30_000;
+const REDIRECTS: usize = 5;
+/// Bytes of a challenge, and of the answer of a token service.
+const TOKEN_BYTES: u64 = 32 * 1024;
+/// Repositories whose tokens are kept.
+const TOKENS: usize = 64;
+/// Pages of a list of tags, and tags of a page that are asked for.
+const PAGES: usize = 200;
+const PAGE: usize = 1000;
+
+/// A client of one registry.
+pub struct Registry {
+    pub access: Access,
+    base: Url,
+    reach: Reach,
+    client: reqwest::Client,
+    /// What the last challenge for each path was answered with.
+    logins: Mutex<BTreeMap<String, Login>>,
+}
+
+#[derive(Clone)]
+enum Login {
+    Basic(Credentials),
+    Bearer(String),
+}
+
+impl Registry {
+    /// Blocks while the certificates of the system are read.
+    pub fn new(access: Access) -> Result<Self, Failure> {
+        // It fails if there is one already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let scheme = if access.plain_http { "http" } else { "https" };
+        let host = if access.host == "docker.io" { "registry-1.docker.io" } else { &access.host };
+        let base = Url::parse(&format!("{scheme}://{host}/"))
+            .map_err(|error| Failure::new("BadAddress", format!("{host}: {error}")))?;
+        let bad_ca = || {
+            Failure::new("BadCertificate", "the CA of the registry is no certificate in PEM")
+                .hint("give the text from BEGIN CERTIFICATE to END CERTIFICATE, not in base64")
+        };
+        let roots = reqwest::Certificate::from_pem_bundle(access.ca.as_bytes()).ok();
+        let roots = roots.filter(|roots| roots.is_empty() == access.ca.is_empty()).ok_or_else(bad_ca)?;
+        let reach = Reach::new(base.clone());
+        let builder = || {
+            let builder = reqwest::Client::builder()
+                .user_agent(concat!("barbless/", env!("CARGO_PKG_VERSION")))
+                .redirect(reqwest::redirect::Policy::none())
+                .dns_resolver(reach.clone())
+                .read_timeout(SILENCE);
+            if literal(&base).is_some_and(|it| it.is_loopback()) { builder.no_proxy() } else { builder }
+        };
+        // The first fails on a system without certificates, where plain HTTP must still work.
+        let client =
+            builder().tls_certs_merge(roots.clone()).build().or_else(|_| builder().tls_certs_only(roots).build());
+        Ok(Self { client: client.map_err(|_| bad_ca())?, access, base, reach, logins: Mutex::default() })
+    }
+
+    /// The name of the repository at a path below the root; the root itself for an empty one.
+    pub(super) fn repository(&self, path: &str) -> String {
+        format!("{}/{path}", self.access.root).trim_end_matches('/').to_owned()
+    }
+
+    /// The tags of a repository that `keep` wants, at most `most`.
+    pub(super) async fn tags(
+        &self,
+        path: &str,
+        most: usize,
+        keep: impl Fn(&str) -> bool,
+    ) -> Result<BTreeSet<String>, Failure> {
+        #[derive(Deserialize)]
+        struct Page {
+            tags: Option<Vec<String>>,
+        }
+        let mut url = self.url(path, "tags/list");
+        url.set_query(Some(&format!("n={PAGE}")));
+        let mut tags = BTreeSet::new();
+        for _ in 0..PAGES {
+            let (bytes, next) = self.get(path, &url, DOCUMENT_BYTES).await?;
+            let page: Page = serde_json::from_slice(&bytes).map_err(|_| odd(&url, "the answer is no list of tags"))?;
+            tags.extend(page.tags.into_iter().flatten().filter(|tag| keep(tag)));
+            match next {
+                _ if tags.len() > most => break,
+                // Only the query is taken, so the credentials stay with this repository.
+                Some(next) => url.set_query(next.query()),
+                None => return Ok(tags),
+            }
+        }
+        let message = format!("{}: more than {most} tags or {PAGES} pages", shown(&url));
+        Err(Failure::new("TooManyTags", message).hint("remove old tags from the registry"))
+    }
+
+    fn url(&self, path: &str, rest: &str) -> Url {
+        let mut url = self.base.clone();
+        url.set_path(&format!("/v2/{}/{rest}", self.repository(path)));
+        url
+    }
+
+    /// The body of an answer, and the link to its next page.
+    async fn get(&self, path: &str, url: &Url, most: u64) -> Result<(Vec<u8>, Option<Url>), Failure> {
+        let exchange = async {
+            let login = locked(&self.logins).get(path).cloned();
+            let mut answer = self.follow(url, login.as_ref()).await?;
+            // A challenge of a host that the registry redirected to gets no credentials.
+            if answer.status() == StatusCode::UNAUTHORIZED
+                && answer.url().origin() == self.base.origin()
+                && let Some(login) = self.log_in(path, &text(&answer, header::WWW_AUTHENTICATE)).await?
+            {
+                answer = self.follow(url, Some(&login)).await?;
+                let mut logins = locked(&self.logins);
+                if logins.len() >= TOKENS {
+                    logins.clear();
+                }
+                logins.insert(path.to_owned(), login);
+            }
+            let links = text(&answer, header::LINK);
+            let next = links
+                .split('<')
+                .filter_map(|link| link.split_once('>'))
+                .find(|(_, relation)| relation.contains("next"));
+            let next = next.and_then(|(link, _)| url.join(link).ok());
+            Ok((body(answer, most).await?, next))
+        };
+        let patience = SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN);
+        let late = |_| Err(unavailable(url, &format!("no complete answer within {patience:?}")));
+        tokio::time::timeout(patience, Box::pin(exchange)).await.unwrap_or_else(late)
+    }
+
+    /// Answers a challenge.
+    async fn log_in(&self, path: &str, challenge: &str) -> Result<Option<Login>, Failure> {
+        if challenge.len() as u64 > TOKEN_BYTES {
+            return Err(odd(&self.base, "its challenge is too long"));
+        }
+        let basic = self.access.credentials.clone().map(Login::Basic);
+        let challenges = http_auth::parse_challenges(challenge).unwrap_or_default();
+        let Some(bearer) = challenges.iter().find(|it| it.scheme.eq_ignore_ascii_case("bearer")) else {
+            return Ok(basic);
+        };
+        let parameter = |name: &str| {
+            bearer.params.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, it)| it.to_unescaped())
+        };
+        let realm = parameter("realm").and_then(|it| Url::parse(&it).ok());
+        let mut realm = realm.ok_or_else(|| odd(&self.base, "its challenge names no token service"))?;
+        realm
+            .query_pairs_mut()
+            .extend_pairs(parameter("service").map(|service| ("service", service)))
+            .append_pair("scope", &format!("repository:{}:pull", self.repository(path)));
+        let answer = body(self.follow(&realm, basic.as_ref()).await?, TOKEN_BYTES).await;
+        // A missing token service must not look like a missing package.
+        let answer =
+            answer.map_err(|it| if it.reason == NOT_FOUND { odd(&realm, "there is no token service") } else { it })?;
+        let answer: serde_json::Value = serde_json::from_slice(&answer).unwrap_or_default();
+        let token = answer["token"].as_str().or(answer["access_token"].as_str());
+        Ok(Some(Login::Bearer(token.ok_or_else(|| odd(&realm, "the answer has no token"))?.to_owned())))
+    }
+
+    /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
+    async fn follow(&self, first: &Url, login: Option<&Login>) -> Result<Response, Failure> {
+        let accepted = [
+            OCI_IMAGE_MEDIA_TYPE,
+            OCI_IMAGE_INDEX_MEDIA_TYPE,
+            IMAGE_MANIFEST_MEDIA_TYPE,
+            IMAGE_MANIFEST_LIST_MEDIA_TYPE,
+            "*/*",
+        ];
+        let mut url = first.clone();
+        for _ in 0..=REDIRECTS {
+            if let Some(why) = self.reach.objection(&url) {
+                let message = format!("{} leads to {}: {why}", self.access.host, shown(&url));
+                return Err(Failure::new("RedirectRefused", message)
+                    .hint("check the storage and token settings of the registry"));
+            }
+            let request = self.client.get(url.clone()).header(header::ACCEPT, accepted.join(", "));
+            let request = match login.filter(|_| url.origin() == first.origin()) {
+                Some(Login::Basic(Credentials { user, password })) => request.basic_auth(user, Some(password)),
+                Some(Login::Bearer(token)) => request.bearer_auth(token),
+                None => request,
+            };
+            let answer = request.send().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))?;
+            if !answer.status().is_redirection() {
+                return Ok(answer);
+            }
+            url = url.join(&text(&answer, header::LOCATION)).map_err(|_| odd(&url, "it redirects to no URL"))?;
+        }
+        Err(odd(first, "too many redirects"))
+    }
+}
+
+impl Store for Registry {
+    async fn read(&self, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
+        let (name, most) = part.name_and_bound();
+        let kind = if matches!(part, Part::Blob(..)) { "blobs" } else { "manifests" };
+        Ok(self.get(path, &self.url(path, &format!("{kind}/{name}")), most).await?.0)
+    }
+}
+
+/// The body of a good answer. That of a bad one is not read: it would end in a status that others can see.
+async fn body(mut answer: Response, most: u64) -> Result<Vec<u8>, Failure> {
+    let (url, status) = (answer.url().clone(), answer.status());
+    let refused = |reason, hint| Err(Failure::new(reason, format!("{}: {status}", shown(&url))).hint(hint));
+    match status.as_u16() {
+        200 => {}
+        401 | 403 => return refused("RegistryUnauthorized", "check the credentials for this registry"),
+        404 => return refused(NOT_FOUND, "check the address of the registry, and the name and version of the package"),
+        _ => return Err(unavailable(&url, &status.to_string())),
+    }
+    let mut bytes = Vec::new();
+    while let Some(chunk) = answer.chunk().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))? {
+        if (bytes.len() + chunk.len()) as u64 > most {
+            return Err(odd(&url, &format!("the answer has more than {most} bytes")));
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes)
+}
+
+fn text(answer: &Response, name: header::HeaderName) -> String {
+    answer.headers().get_all(name).iter().filter_map(|it| it.to_str().ok()).collect::<Vec<_>>().join(", ")
+}
+
+/// Without the query, which in a redirect is a signature.
+fn shown(url: &Url) -> String {
+    format!("{:.300}{:.300}", url.origin().ascii_serialization(), url.path())
+}
+
+fn unavailable(url: &Url, why: &str) -> Failure {
+    let failure = Failure::new("RegistryUnavailable", format!("{}: {why}", shown(url)));
+    Failure {
+        retry_after_ms: Some(RETRY_MS),
+        ..failure.hint("check that the registry is up, and its address, scheme and CA")
+    }
+}
+
+fn odd(url: &Url, why: &str) -> Failure {
+    Failure::new("BadRegistryAnswer", format!("{}: {why}", shown(url))).hint("check that this is an OCI registry")
+}

@@ -1,0 +1,252 @@
+//! One scan: from what a repository has to ApplicationPackageVersions.
+//!
+//! Metadata is read from the bundle itself, once, so it cannot differ from what is installed. Scans bypass the caches,
+//! which are for versions in use.
+
+use std::collections::BTreeMap;
+
+use barbless_cluster::Cluster;
+use barbless_domain::catalogue::metadata::{self, CHANGELOG};
+use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Published, VersionId};
+use barbless_domain::event::Failure;
+use barbless_domain::identity::dns_label;
+use barbless_domain::limits::{CHANNELS_PER_PACKAGE, PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
+use barbless_domain::package::{Package, PackageSource};
+use barbless_engine::process::blocking;
+use barbless_engine::report::failure_of;
+use futures::FutureExt as _;
+use serde_json::{Value, json};
+
+use super::controller::Reflector;
+use super::folders::Place;
+use super::image::{Image, Part, Store as _, digest};
+use super::push::{VERSION_FILE, release_path};
+use super::registry::{NOT_FOUND, Registry};
+use super::{Remote, about, api_failure};
+
+/// Publishes what it finds.
+#[derive(Clone)]
+pub(super) struct Scanner {
+    pub(super) cluster: Cluster,
+    pub(super) versions: Reflector<Published>,
+}
+
+/// What went wrong in a scan that went on.
+#[derive(Default)]
+struct Problems {
+    first: Option<Failure>,
+    count: usize,
+    /// Another scan soon may do better.
+    transient: bool,
+}
+
+impl Problems {
+    fn note<T>(&mut self, outcome: Result<T, Failure>) -> Option<T> {
+        let noted = outcome.map_err(|failure| {
+            tracing::warn!(reason = failure.reason, error = failure.message, "scanning packages");
+            self.count += 1;
+            self.transient |= failure.retry_after_ms.is_some();
+            self.first.get_or_insert(failure);
+        });
+        noted.ok()
+    }
+}
+
+impl Scanner {
+    /// Scans a PackageRepository and writes its status. Says whether the next scan can wait for the interval.
+    pub(super) async fn registry(&mut self, remote: &Remote) -> bool {
+        let mut problems = Problems::default();
+        let packages = self.packages(remote, &mut problems).boxed().await;
+        let packages = problems.note(packages);
+        let mut failure = problems.first.take();
+        if let Some(failure) = failure.as_mut().filter(|_| problems.count > 1) {
+            failure.message = format!("{} problems, the first: {}", problems.count, failure.message);
+        }
+        let (repository, outcome) = (&remote.repository, failure.as_ref().map_or(Ok("the scan is complete"), Err));
+        let reported =
+            self.cluster.report_scan(&repository.meta.name, repository.generation, packages.as_deref(), outcome).await;
+        problems.note(reported.map_err(|error| api_failure(&error)));
+        packages.is_some() && !problems.transient
+    }
+
+    async fn packages(&mut self, remote: &Remote, problems: &mut Problems) -> Result<Vec<Value>, Failure> {
+        let (registry, repository) = (remote.registry().await?, &remote.repository.meta.name);
+        let names = registry.tags("", PACKAGES_PER_REPOSITORY, is_name).await.map_err(|failure| {
+            match failure.reason.as_str() {
+                NOT_FOUND => {
+                    Failure::new("RepositoryEmpty", failure.message).hint("check spec.registry.repo, or push a package")
+                }
+                _ => failure,
+            }
+        })?;
+        let mut unseen = self.known(repository).await;
+        let mut packages = Vec::new();
+        for name in names {
+            let discovered = |tag: &str| VersionId::discovered(repository, &name, tag);
+            let tags = registry.tags(&name, VERSIONS_PER_PACKAGE, |tag| discovered(tag).is_some()).await;
+            let Some(tags) = problems.note(or_none(tags)) else {
+                // Not listed is not gone.
+                unseen.retain(|id, _| id.package() != name);
+                continue;
+            };
+            let mut ids: Vec<VersionId> = tags.iter().filter_map(|tag| discovered(tag)).collect();
+            if ids.is_empty() {
+                continue;
+            }
+            ids.sort();
+            // The newest first: somebody may be waiting for it.
+            while let Some(id) = ids.pop() {
+                let outcome = self.version(registry, &id, unseen.remove(&id)).boxed().await;
+                problems.note(outcome.map_err(|failure| about(&id, failure)));
+            }
+            let mut package = json!({"name": name, "type": "Application"});
+            if let Some(channels) = problems.note(channels(registry, &name).boxed().await).filter(|it| !it.is_empty()) {
+                package["releaseChannels"] = json!(channels);
+            }
+            packages.push(package);
+        }
+        for gone in unseen.values() {
+            problems.note(self.mark(gone, false).await);
+        }
+        Ok(packages)
+    }
+
+    async fn version(&self, registry: &Registry, id: &VersionId, known: Option<Published>) -> Result<(), Failure> {
+        let (address, tag) = (registry.access.address(), id.tag());
+        let known = match known.filter(|it| it.draft.is_none()) {
+            Some(known) => Some(known),
+            // The watch may be behind, and a pin must not be overwritten.
+            None => self
+                .cluster
+                .package_version(id)
+                .await
+                .map_err(|error| api_failure(&error))?
+                .as_ref()
+                .and_then(Published::of),
+        };
+        if let Some(known) = known.filter(|it| it.draft.is_none())
+            && let Some(pin) = known.pin(&address)
+        {
+            self.mark(&known, true).await?;
+            if digest(&registry.read(id.package(), Part::Tag(&tag)).await?) == pin {
+                return Ok(());
+            }
+            let hint = format!(
+                "publish changes as a new version, or delete ApplicationPackageVersion {} to accept them",
+                known.meta.name
+            );
+            return Err(
+                Failure::new("TagMoved", format!("its tag has moved; {pin} is still what is installed")).hint(hint)
+            );
+        }
+        let status = async {
+            let (image, digest) = Image::read(registry, id.package(), Part::Tag(&tag)).await?;
+            let source = image.unpack().await?;
+            let notes = match source.get(CHANGELOG) {
+                Some(_) => source.clone(),
+                None => release(registry, id.package(), &tag).await.unwrap_or_default(),
+            };
+            describe(id.clone(), source, notes, json!({"repository": address, "digest": digest})).await
+        };
+        self.publish(id, status.boxed().await).await
+    }
+
+    /// Publishes the versions of the folders, except those that `done` has with the same stamp.
+    pub(super) async fn folders(
+        &mut self,
+        found: &BTreeMap<VersionId, (String, Place)>,
+        done: &mut BTreeMap<VersionId, String>,
+    ) {
+        let (known, mut problems) = (self.known(LOCAL).await, Problems::default());
+        done.retain(|id, stamp| known.contains_key(id) && found.get(id).is_some_and(|now| now.0 == *stamp));
+        for (id, (stamp, place)) in found {
+            if done.contains_key(id) {
+                continue;
+            }
+            let status = async {
+                let source = place.clone().read().await?;
+                describe(id.clone(), source.clone(), source, json!({"repository": LOCAL})).await
+            };
+            let outcome = self.publish(id, status.boxed().await).await;
+            if !outcome.as_ref().is_err_and(|failure| failure.retry_after_ms.is_some()) {
+                done.insert(id.clone(), stamp.clone());
+            }
+            problems.note(outcome.map_err(|failure| about(id, failure)));
+        }
+        for (id, published) in &known {
+            if !found.contains_key(id) {
+                problems.note(self.mark(published, false).await);
+            }
+        }
+    }
+
+    async fn known(&mut self, repository: &str) -> BTreeMap<VersionId, Published> {
+        let all = self.versions.all().await.into_iter();
+        all.filter(|it| it.id.repository() == repository).map(|it| (it.id.clone(), it)).collect()
+    }
+
+    async fn publish(&self, id: &VersionId, status: Result<Value, Failure>) -> Result<(), Failure> {
+        self.cluster.publish_version(id, status.as_ref()).boxed().await.map_err(|error| api_failure(&error))?;
+        status.map(drop)
+    }
+
+    async fn mark(&self, version: &Published, exists: bool) -> Result<(), Failure> {
+        if version.exists == exists {
+            return Ok(());
+        }
+        let labels = json!({EXISTS_LABEL: exists.to_string()});
+        self.cluster.label_version(&version.meta.name, &labels).boxed().await.map_err(|error| api_failure(&error))
+    }
+}
+
+/// The status of a version; `notes` are the files among which its changelog is.
+async fn describe(id: VersionId, source: PackageSource, notes: PackageSource, bundle: Value) -> Result<Value, Failure> {
+    blocking(move || {
+        metadata::confirm(&id, &source)?;
+        let package = Package::load(source).map_err(|problems| failure_of(&problems))?;
+        let mut status = metadata::describe(&package, notes.get(CHANGELOG))?;
+        status["bundle"] = bundle;
+        Ok(status)
+    })
+    .await
+}
+
+async fn channels(registry: &Registry, package: &str) -> Result<BTreeMap<String, String>, Failure> {
+    let mut channels = BTreeMap::new();
+    for name in or_none(registry.tags(&release_path(package), CHANNELS_PER_PACKAGE, is_name).await)? {
+        let id = channel(registry, package, &name).await?;
+        channels.insert(name, format!("v{}", id.version()));
+    }
+    Ok(channels)
+}
+
+/// The version that a release channel points to.
+pub async fn channel(registry: &Registry, package: &str, channel: &str) -> Result<VersionId, Failure> {
+    #[derive(Default, serde::Deserialize)]
+    struct Release {
+        version: String,
+    }
+    let files = release(registry, package, channel).await?;
+    let Release { version } = serde_json::from_slice(files.get(VERSION_FILE).unwrap_or_default()).unwrap_or_default();
+    VersionId::new(None, package, &version).map_err(|_| {
+        Failure::new(
+            "BadChannel",
+            format!("channel '{channel}' of package '{package}' has no version in {VERSION_FILE}"),
+        )
+        .hint("set it with `barbless package push --channel`")
+    })
+}
+
+async fn release(registry: &Registry, package: &str, tag: &str) -> Result<PackageSource, Failure> {
+    Image::read(registry, &release_path(package), Part::Tag(tag)).await?.0.unpack().await
+}
+
+/// Whether a tag can be the name of a package or a channel.
+pub fn is_name(tag: &str) -> bool {
+    dns_label("tag", tag).is_ok()
+}
+
+/// What a registry does not have is empty.
+pub(super) fn or_none<T: Default>(outcome: Result<T, Failure>) -> Result<T, Failure> {
+    outcome.or_else(|failure| if failure.reason == NOT_FOUND { Ok(T::default()) } else { Err(failure) })
+}

@@ -1,0 +1,74 @@
+//! Hostile archives.
+
+use barbless_domain::package::PackageSource;
+use tar::EntryType::{self, Char, Directory, Fifo, GNULongName, Link, Regular, Symlink, XHeader};
+
+use crate::catalog::archive::{pack, unpack, unpack_within};
+
+/// Past the checks that the tar library makes when it writes.
+fn header(kind: EntryType, path: &[u8], mode: u32, size: u64) -> Vec<u8> {
+    let mut header = tar::Header::new_gnu();
+    header.as_old_mut().name[..path.len()].copy_from_slice(path);
+    header.set_entry_type(kind);
+    header.set_mode(mode);
+    header.set_size(size);
+    header.set_cksum();
+    header.as_bytes().to_vec()
+}
+
+fn entry(kind: EntryType, path: &str, data: &str) -> Vec<u8> {
+    let mut bytes = [&header(kind, path.as_bytes(), 0o644, data.len() as u64), data.as_bytes()].concat();
+    bytes.resize(bytes.len().next_multiple_of(512), 0);
+    bytes
+}
+
+fn file(path: &str) -> Vec<u8> {
+    entry(Regular, path, "x")
+}
+
+#[test]
+fn hostile_archives_are_refused() {
+    let cases = [
+        (vec![file("../a")], "no plain relative path"),
+        (vec![file("a/../../b")], "no plain relative path"),
+        (vec![file("/etc/passwd")], "no plain relative path"),
+        (vec![file("a\\b")], "no plain relative path"),
+        (vec![entry(XHeader, "x", "13 path=../a\n"), file("a")], "no plain relative path"),
+        (vec![header(Regular, b"\xff", 0o644, 0)], "not UTF-8"),
+        (vec![entry(Symlink, "a", "")], "is a link"),
+        (vec![entry(Link, "a", "")], "is a link"),
+        (vec![entry(Char, "a", "")], "no plain file"),
+        (vec![entry(Fifo, "a", "")], "no plain file"),
+        (vec![entry(XHeader, "x", "22 GNU.sparse.major=1\n"), file("a")], "no plain file"),
+        (vec![header(Regular, b"a", 0o4755, 0)], "setuid"),
+        (vec![file("a/.wh.b")], "whiteout"),
+        (vec![file("a"), file("./a")], "twice"),
+        (vec![file("a"), file("A")], "in case only"),
+        (vec![file("a"), file("a/b")], "below a file"),
+        (vec![file(&"a/".repeat(20))], "more than 16 folders"),
+        (vec![entry(XHeader, "x", "12 size=512\n"), file("a")], "two sizes"),
+        (vec![header(Regular, b"a", 0o644, 10 << 30)], "is larger than"),
+        (vec![header(Regular, b"a", 0o644, 100)], "cannot be read"),
+        (vec![entry(GNULongName, "x", &"a".repeat(100_000)), file("a")], "a header has more than"),
+        (vec![entry(Directory, "a", &"a".repeat(100_000)), file("b")], "a header has more than"),
+        (vec![entry(Directory, "a", ""); 20_001], "more than 20000 entries"),
+    ];
+    for (entries, expected) in cases {
+        let message = unpack(&[entries.concat()]).expect_err(expected).message;
+        assert!(message.contains(expected), "{expected}: {message}");
+    }
+}
+
+#[test]
+fn a_bomb_ends_at_the_limit_of_all_layers() {
+    let (layer, _) = pack(&PackageSource::new().with(".left-out", &"0".repeat(400_000))).unwrap();
+    assert!(unpack_within(&vec![layer.clone(); 2], 1_000_000).is_ok());
+    assert_eq!(unpack_within(&vec![layer; 3], 1_000_000).unwrap_err().reason, "BundleTooLarge");
+}
+
+#[test]
+fn later_layers_win_and_code_that_a_build_would_run_is_left_out() {
+    let source = PackageSource::new().with("a", "old").with(&format!("templates/{}", "long".repeat(50)), "y");
+    let upper = [entry(Directory, "./", ""), file("./a"), file(".git/config"), file("hooks/h/build.rs")].concat();
+    assert_eq!(unpack(&[pack(&source).unwrap().0, upper]), Ok(source.with("a", "x")));
+}

@@ -1,0 +1,155 @@
+//! Registries that do what a real one cannot be made to do.
+
+use std::sync::{Arc, Mutex};
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use barbless_domain::catalogue::repository::{Access, Credentials};
+use reqwest::dns::Resolve as _;
+use serde_json::{Value, json};
+
+use super::source;
+use crate::catalog::image::{Image, Part, Store as _, descriptor, digest};
+use crate::catalog::reach::Reach;
+use crate::catalog::registry::Registry;
+
+/// Answers by URI and authorization; gives its address.
+async fn serve(answer: impl Fn(&str, &str) -> Response + Clone + Send + Sync + 'static) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let router = axum::Router::new().fallback(move |request: Request| {
+        let login = request.headers().get("authorization").map_or("", |it| it.to_str().unwrap());
+        std::future::ready(answer(&request.uri().to_string(), login))
+    });
+    tokio::spawn(axum::serve(listener, router).into_future());
+    address
+}
+
+fn client(host: &str) -> Registry {
+    let credentials = Some(Credentials { user: "u".to_owned(), password: "p".to_owned() });
+    Registry::new(Access { plain_http: true, credentials, ..Access::to(&format!("{host}/r")).unwrap() }).unwrap()
+}
+
+fn challenge(realm: &str) -> Response {
+    (StatusCode::UNAUTHORIZED, [("www-authenticate", format!(r#"Bearer realm="{realm}",service="s""#))]).into_response()
+}
+
+#[tokio::test]
+async fn a_token_is_fetched_once_and_goes_to_no_other_host() {
+    let heard = Arc::new(Mutex::new(Vec::new()));
+    let log = Arc::clone(&heard);
+    let other = serve(move |uri, login| {
+        log.lock().unwrap().push(format!("{uri} {login}"));
+        if uri == "/greedy" { challenge("http://127.0.0.1:1/") } else { r#"{"token": "t"}"#.into_response() }
+    })
+    .await;
+    let host = serve(move |uri, login| match uri.rsplit('/').next().unwrap() {
+        _ if login != "Bearer t" => challenge(&format!("http://{other}/token")),
+        "list?n=1000" => {
+            ([("link", format!(r#"<http://{other}/x?last=a>; rel="next""#))], r#"{"tags": ["a"]}"#).into_response()
+        }
+        "list?last=a" => r#"{"tags": ["b"]}"#.into_response(),
+        tag => Redirect::temporary(&format!("http://{other}/{tag}")).into_response(),
+    })
+    .await;
+    let registry = client(&host);
+    assert_eq!(Vec::from_iter(registry.tags("p", 2, |_| true).await.unwrap()), ["a", "b"]);
+    assert_eq!(registry.tags("p", 1, |_| true).await.unwrap_err().reason, "TooManyTags");
+    registry.read("p", Part::Tag("store")).await.unwrap();
+    assert_eq!(registry.read("p", Part::Tag("greedy")).await.unwrap_err().reason, "RegistryUnauthorized");
+    assert_eq!(
+        *heard.lock().unwrap(),
+        ["/token?service=s&scope=repository%3Ar%2Fp%3Apull Basic dTpw", "/store ", "/greedy "]
+    );
+}
+
+#[tokio::test]
+async fn lies_and_endless_answers_are_refused() {
+    let image = Image::of(&source("p", "1.0.0")).unwrap();
+    let host = serve(move |uri, _| {
+        let with = |key: &str, value: Value| {
+            let mut manifest: Value = serde_json::from_slice(&image.manifest).unwrap();
+            manifest["layers"][0][key] = value;
+            manifest.to_string().into_response()
+        };
+        match uri.rsplit('/').next().unwrap() {
+            "forged" => with("digest", digest(b"other").into()),
+            "path" => with("digest", "sha256:../../x".into()),
+            "short" => with("size", 1.into()),
+            "long" => with("size", 100_000.into()),
+            "huge" => with("size", (10_u64 << 30).into()),
+            "negative" => with("size", (-1).into()),
+            "zstd" => with("mediaType", "application/vnd.oci.image.layer.v1.tar+zstd".into()),
+            os @ ("linux" | "plan9") => {
+                let mut entry = descriptor(&image.media_type, &image.manifest);
+                entry["platform"] = json!({"os": os, "architecture": "amd64"});
+                json!({"schemaVersion": 2, "manifests": [entry]}).to_string().into_response()
+            }
+            "endless" => {
+                Body::from_stream(futures::stream::repeat(Ok::<_, String>(vec![b' '; 65_536]))).into_response()
+            }
+            "circle" => Redirect::temporary(uri).into_response(),
+            "inward" => Redirect::temporary("http://0.0.0.0:1/").into_response(),
+            "realm" => challenge("http://0.0.0.0:1/"),
+            "challenge" => challenge(&"x".repeat(40_000)),
+            name => [&image.manifest, &image.blobs[0]]
+                .into_iter()
+                .find(|it| digest(it) == name)
+                .unwrap_or(&image.blobs[1])
+                .clone()
+                .into_response(),
+        }
+    })
+    .await;
+    let registry = client(&host);
+    let (image, _) = Image::read(&registry, "p", Part::Tag("linux")).await.unwrap();
+    assert_eq!(image.unpack().await, Ok(source("p", "1.0.0")));
+    for (tag, expected) in [
+        ("forged", "has another digest"),
+        ("path", "64 hexadecimal digits"),
+        ("short", "more than 1 bytes"),
+        ("long", "not 100000"),
+        ("huge", "the limits are"),
+        ("negative", "the limits are"),
+        ("zstd", "not tar or tar+gzip"),
+        ("plan9", "no entry for linux/amd64"),
+        ("endless", "more than 4194304 bytes"),
+        ("circle", "too many redirects"),
+        ("inward", "internal address"),
+        ("realm", "internal address"),
+        ("challenge", "too long"),
+    ] {
+        let message = Image::read(&registry, "p", Part::Tag(tag)).await.expect_err(tag).message;
+        assert!(message.contains(expected), "{tag}: {message}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_registry_that_never_answers_is_given_up() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let failure = client(&silent.local_addr().unwrap().to_string()).read("p", Part::Tag("a")).await.unwrap_err();
+    assert_eq!((failure.reason.as_str(), failure.retry_after_ms), ("RegistryUnavailable", Some(30_000)));
+}
+
+#[tokio::test]
+async fn a_registry_leads_no_further_inward_than_it_is() {
+    let reach = |registry: &str| Reach::new(registry.parse().unwrap());
+    for (registry, target, followed) in [
+        ("https://r.test", "https://203.0.113.7/blob", true),
+        ("https://r.test", "http://r.test/blob", false),
+        ("https://r.test", "https://10.0.0.1", false),
+        ("https://r.test", "https://[::ffff:127.0.0.1]", false),
+        ("https://r.test", "https://2130706433", false),
+        ("http://10.0.0.2", "http://10.0.0.1", true),
+        ("http://10.0.0.2", "http://127.0.0.1", false),
+        ("http://127.0.0.1", "http://169.254.169.254", false),
+        ("http://127.0.0.1", "file:///etc/passwd", false),
+    ] {
+        assert_eq!(reach(registry).objection(&target.parse().unwrap()).is_none(), followed, "{registry} {target}");
+    }
+    for (registry, dialled) in [("https://r.test", false), ("https://localhost", true)] {
+        assert_eq!(reach(registry).resolve("localhost".parse().unwrap()).await.is_ok(), dialled);
+    }
+}

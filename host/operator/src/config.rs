@@ -1,0 +1,115 @@
+//! What the arguments of the operator mean.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use barbless_domain::converge::Policy;
+use barbless_domain::election::Timing;
+use barbless_domain::pipeline::Intervals;
+use barbless_domain::queue::Backoff;
+use barbless_engine::health::Assessor;
+use barbless_engine::report::{Exit, Report};
+
+use crate::modules::Modules;
+use crate::server;
+
+mod args;
+
+pub use args::Operator;
+
+/// What an operator is started with.
+#[derive(Debug, Clone)]
+pub struct Config {
+    /// Its own namespace.
+    pub namespace: String,
+    /// Its name in the Lease.
+    pub identity: String,
+    /// Random: tells it from another process of the same name.
+    pub process: String,
+    /// What it writes on the Lease while it holds it.
+    pub lease_annotations: BTreeMap<String, String>,
+    /// Its HTTPS server.
+    pub https: server::Https,
+    /// The intervals of the election.
+    pub timing: Timing,
+    /// The namespace of its Applications; all if absent.
+    pub watch_namespace: Option<String>,
+    /// The file with platform and grants.
+    pub file: Option<PathBuf>,
+    /// Folders of packages.
+    pub packages: Vec<PathBuf>,
+    /// Its modules and global hooks.
+    pub modules: Option<Arc<Modules>>,
+    /// Where bundles, compiled components and run records are kept.
+    pub data_dir: Option<PathBuf>,
+    /// Where probes and metrics are served.
+    pub listen: Option<std::net::SocketAddr>,
+    /// It applies the custom resource definitions.
+    pub install_crds: bool,
+    /// The health checks.
+    pub health: Assessor,
+    /// How long applications wait.
+    pub intervals: Intervals,
+    /// Bytes of all run records.
+    pub run_records_bytes: usize,
+}
+
+impl Config {
+    /// The meaning of the arguments, for a client of this namespace.
+    ///
+    /// # Errors
+    /// If a folder of packages is not there, or a module or a health check cannot be loaded.
+    pub fn new(args: &Operator, default_namespace: &str) -> Result<Self, Report> {
+        if let Some(folder) =
+            args.packages.iter().find(|folder| !folder.is_dir() && !barbless_engine::bundle::chart::is_archive(folder))
+        {
+            return Err(Report::new("PackageNotFound", "there is no such folder")
+                .at(folder.display().to_string())
+                .hint("give --packages a folder of packages")
+                .exit(Exit::NotFound));
+        }
+        let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;
+        let process = format!("{process:016x}");
+        let namespace = args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned());
+        Ok(Self {
+            modules: args.modules.as_deref().map(|dir| modules(dir, args, &namespace)).transpose()?,
+            namespace,
+            identity: args.identity.clone().unwrap_or_else(|| format!("barbless-{process}")),
+            process,
+            lease_annotations: BTreeMap::new(),
+            https: args.https.clone(),
+            timing: Timing { lease: args.lease_duration },
+            watch_namespace: args.watch_namespace.clone(),
+            file: args.config.clone(),
+            packages: args.packages.clone(),
+            data_dir: args.data_dir.clone(),
+            listen: args.listen,
+            install_crds: args.install_crds,
+            health: Assessor::load(&args.health)?,
+            intervals: Intervals {
+                lifecycle: Backoff { first: args.retry_first, cap: args.retry_max },
+                hooks: Backoff { first: args.retry_first, cap: args.hook_retry_max },
+                restoration: args.restoration_interval,
+            },
+            run_records_bytes: usize::from(args.run_records_mib) << 20,
+        })
+    }
+}
+
+fn modules(dir: &Path, args: &Operator, own_namespace: &str) -> Result<Arc<Modules>, Report> {
+    let namespace = args.modules_namespace.clone().unwrap_or_else(|| format!("{own_namespace}-modules"));
+    if namespace == own_namespace {
+        return Err(Report::new("BadModulesNamespace", "a Pod of a module could run as the operator there")
+            .at(format!("--modules-namespace {namespace}"))
+            .hint("give modules a namespace of their own")
+            .exit(Exit::Usage));
+    }
+    let folder = barbless_engine::bundle::platform::read(dir, &args.bundle, args.edition.as_deref())?;
+    let backoff = Backoff { first: args.module_retry_first, cap: args.module_retry_max };
+    let doubts =
+        folder.doubtful_defaults(args.edition.as_deref(), &barbless_engine::bundle::platform::read_switches(dir)?);
+    let mut modules = Modules::new(dir, folder, &namespace, Policy { backoff, ..Policy::default() })?;
+    modules.doubtful_defaults = doubts;
+    Ok(Arc::new(modules))
+}

@@ -1,0 +1,228 @@
+//! The task beside the loop of one application: it puts the finalizer on, starts the loop, tells it what the object says,
+//! and ends it when the object is gone, is another one of the same name, or is trusted with something else.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::{Error, SeenApplication};
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::event::{Event, Failure};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::pipeline::App;
+use barbless_domain::requirement::{AbsentModules, Platform};
+use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::settings_from::SpecObserver;
+use barbless_engine::reconciler::{self, Handle, Instance};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+use crate::fleet::ObservedApplication;
+use crate::shared::Shared;
+
+/// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
+pub(super) const STARTING: usize = 16;
+/// How long an application counts among those without making a step: one that waits or hangs gives way. One that is only slow
+/// does not, so an API server that is overloaded is not given more to do.
+const STANDSTILL: Duration = Duration::from_secs(2);
+/// How long it counts at most, whatever its hooks keep doing.
+const STARTING_MAX: Duration = Duration::from_secs(20);
+/// Pause before what failed here is tried again.
+const PAUSE: Duration = Duration::from_secs(5);
+
+pub(super) struct Supervisor {
+    pub(super) shared: Arc<Shared>,
+    pub(super) sightings: watch::Receiver<ObservedApplication>,
+    pub(super) platform: watch::Receiver<Platform>,
+    pub(super) absent_modules: watch::Receiver<AbsentModules>,
+    pub(super) starting: Arc<Semaphore>,
+    pub(super) stop: CancellationToken,
+}
+
+impl Supervisor {
+    /// Does what the last sighting calls for; returns when there is something else to do.
+    pub(super) async fn attend(&mut self) {
+        let stop = self.stop.clone();
+        let Some(Some((seen, turn))) = stop.run_until_cancelled(Box::pin(self.admit())).await else { return };
+        let trust = trust(&self.shared.fleet.configuration().borrow(), &seen);
+        let (id, handle) = (seen.id.clone(), self.start(&seen, trust.clone(), turn));
+        self.shared.fleet.set_handle(&id, Some(handle.clone()));
+        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, &trust))).await;
+        if stop.is_cancelled() {
+            handle.drain();
+        } else {
+            handle.stop();
+        }
+        handle.ended().await;
+        self.shared.fleet.set_handle(&id, None);
+    }
+
+    /// The Application, with the finalizer on it and its turn to start. If there is none to run, nothing, once another look
+    /// is due.
+    async fn admit(&mut self) -> Option<(SeenApplication, Turn)> {
+        let sighting = self.sightings.borrow_and_update().clone();
+        let settled = match sighting {
+            ObservedApplication::Gone => return None,
+            ObservedApplication::Malformed(bad) => {
+                self.refuse((&bad.namespace, &bad.name), bad.generation, &bad.failure()).await
+            }
+            // One that was there before the modules can still be deleted.
+            ObservedApplication::Valid(seen)
+                if self.shared.modules().is_some_and(|it| it.namespace() == seen.id.namespace())
+                    && !seen.desired.deleting =>
+            {
+                let why =
+                    Failure::new("NamespaceOfModules", "this namespace has the releases and Secrets of the modules")
+                        .hint("install the application in another namespace");
+                self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
+            }
+            ObservedApplication::Valid(seen) => {
+                let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
+                match self.claim(&seen.id).await {
+                    Ok(Some(seen)) => return Some((seen, turn)),
+                    Ok(None) => true,
+                    Err(error) => {
+                        tracing::warn!(application = %seen.id, error = error.chain(), "the application cannot start yet");
+                        false
+                    }
+                }
+            }
+        };
+        tokio::select! {
+            _ = self.sightings.changed() => {}
+            () = tokio::time::sleep(PAUSE), if !settled => {}
+        }
+        None
+    }
+
+    /// Reads the object anew, for the watch may be behind the last step that an earlier leader wrote down.
+    async fn claim(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
+        let cluster = &self.shared.services.cluster;
+        match cluster.application(id).await? {
+            Some(seen) if seen.has_finalizer() => Ok(Some(seen)),
+            Some(seen) if !seen.desired.deleting => {
+                cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await.map(|_| Some(seen))
+            }
+            // It only waits for the finalizers of others.
+            _ => Ok(None),
+        }
+    }
+
+    async fn refuse(&self, (namespace, name): (&str, &str), generation: i64, why: &Failure) -> bool {
+        let status = barbless_domain::status::refused(generation, why);
+        let written =
+            self.shared.services.cluster.write_refusal((namespace, name), &status, jiff::Timestamp::now()).await;
+        tracing::warn!(namespace, name, why = why.message, told = written.is_ok(), "an Application is not served");
+        written.is_ok()
+    }
+
+    fn start(&self, seen: &SeenApplication, trust: Trust, turn: Turn) -> Handle {
+        let services = self.shared.services.of(seen.id.namespace(), &trust, self.platform.clone());
+        let spec = &seen.application.spec;
+        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
+        instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
+        instance.uid = Some(seen.uid.clone());
+        instance.absent_modules = self.absent_modules.clone();
+        instance.intervals = self.shared.config.intervals;
+        let handle = reconciler::start(services, instance);
+        let starting = handle.clone();
+        tokio::spawn(async move {
+            let rests =
+                |app: &App| app.desired().is_some() && app.lifecycle().head().is_none_or(|head| head.failure.is_some());
+            starting
+                .wait_for(|app| {
+                    turn.steps.send_replace(());
+                    rests(app)
+                })
+                .await;
+        });
+        handle
+    }
+
+    /// Tells the loop what happens, for as long as it is the right loop.
+    async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust) {
+        let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
+        let spec = &known.application.spec;
+        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let mut registry = bundles.registry(known.id.namespace());
+        let mut paused = self.shared.modules().map_or_else(|| watch::channel(None).1, |modules| modules.paused());
+        let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
+        handle.send(pause(&mut paused)).await;
+        let mut observer = SpecObserver::new(handle.clone());
+        observer.observe(&known).await;
+        // Another grant means another loop, so that no watch and no hook goes on with the old one.
+        while trust(&configuration.borrow_and_update(), &known) == *trusted {
+            tokio::select! {
+                Ok(()) = self.sightings.changed() => {}
+                Ok(()) = configuration.changed() => continue,
+                () = observer.changed() => {
+                    observer.refresh().await;
+                    continue;
+                }
+                Ok(()) = paused.changed() => {
+                    handle.send(pause(&mut paused)).await;
+                    continue;
+                }
+                Ok(()) = catalogue.changed() => {
+                    handle.send(Event::CatalogueChanged).await;
+                    // New credentials must reach the pull secrets that templates make of them.
+                    let before = std::mem::replace(&mut registry, bundles.registry(known.id.namespace()));
+                    if before.is_some() && before != registry {
+                        handle.send(Event::PlatformChanged).await;
+                    }
+                    continue;
+                }
+                () = handle.ended() => {
+                    if !handle.state().is_finished() {
+                        tracing::error!(application = %known.id, "the loop ended in a panic and starts again: this is a bug of the host");
+                        tokio::time::sleep(PAUSE).await;
+                    }
+                    return;
+                }
+            }
+            let sighting = self.sightings.borrow_and_update().clone();
+            let seen = match sighting {
+                ObservedApplication::Valid(seen) if seen.uid == known.uid => seen,
+                _ => return self.shared.services.runs.retire(&known.id.to_string()),
+            };
+            // The watch is still behind what was read at the start.
+            if seen.desired.generation < known.desired.generation {
+                continue;
+            }
+            // `kubectl replace` takes it off.
+            if !seen.has_finalizer() && !seen.desired.deleting && Box::pin(self.claim(&seen.id)).await.is_err() {
+                return;
+            }
+            if seen.desired != known.desired {
+                observer.observe(&seen).await;
+            }
+            known = Arc::unwrap_or_clone(seen);
+        }
+    }
+}
+
+/// A place among the applications that are starting. It is given up when this is dropped, or when no more steps are told.
+struct Turn {
+    steps: watch::Sender<()>,
+}
+
+impl Turn {
+    fn of(permit: OwnedSemaphorePermit) -> Self {
+        let (steps, mut told) = watch::channel(());
+        tokio::spawn(tokio::time::timeout(STARTING_MAX, async move {
+            while let Ok(Ok(())) = tokio::time::timeout(STANDSTILL, told.changed()).await {}
+            drop(permit);
+        }));
+        Self { steps }
+    }
+}
+
+fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
+    let spec = &seen.application.spec;
+    configuration.trust(
+        spec.package_repository_name.as_deref().unwrap_or(LOCAL),
+        &spec.package_name,
+        seen.id.namespace(),
+    )
+}

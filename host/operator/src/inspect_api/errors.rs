@@ -1,0 +1,31 @@
+//! Errors that the inspect API and its clients report alike.
+
+use barbless_engine::format::spelled;
+use barbless_engine::report::{Exit, Report};
+
+use super::query::Scope;
+
+pub fn not_found(scope: &Scope) -> Report {
+    let (kind, all) = if scope.has_modules() { ("Module", "module/") } else { ("Application", "-A") };
+    Report::new(&format!("{kind}NotFound"), format!("there is no such {kind}"))
+        .at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
+        .hint(format!("barbless get {all} lists them"))
+        .exit(Exit::NotFound)
+}
+
+/// An error of the API server, for the user.
+#[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
+pub fn refusal(error: barbless_cluster::Error) -> Report {
+    let report = Report::new(error.reason(), error.chain());
+    match (&error, error.code()) {
+        (barbless_cluster::Error::KindNotServed { .. }, _) => {
+            report.hint("is Barbless installed in the cluster of this context?").exit(Exit::NotFound)
+        }
+        (_, Some(400)) => report.exit(Exit::Usage),
+        (_, Some(401 | 403)) => {
+            report.hint("docs/operating/debugging.md lists the permissions of each command").exit(Exit::Denied)
+        }
+        (_, Some(_)) => report,
+        (_, None) => report.hint("check the cluster with kubectl cluster-info"),
+    }
+}

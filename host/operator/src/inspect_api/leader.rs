@@ -1,0 +1,168 @@
+//! The views that only the leader has.
+
+use std::collections::BTreeSet;
+
+use barbless_domain::converge::Scheduler;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::run::Sum;
+use barbless_engine::reconciler::inspect::{ADDON_OPERATOR, Inspection};
+use barbless_engine::reconciler::{self, Handle};
+use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::report::{Exit, Report};
+use serde_json::{Value, json};
+
+use super::errors::not_found;
+use super::query::{ANSWER_BYTES, Query, Scope, View};
+use super::runs;
+use crate::shared::Shared;
+
+pub const NO_SUCH_HOOK: &str = "NoSuchHook";
+
+pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
+    let ids = ids(shared, &query.scope)?;
+    if let Some(hook) = &query.options.hook {
+        confirm_hook(shared, &ids, hook)?;
+    }
+    let of_runs = matches!(query.view, View::Runs | View::Logs);
+    let run = query.options.run.filter(|_| of_runs);
+    let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
+    if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
+        return Err(Report::new("RunNotFound", format!("there is no record of run {run}"))
+            .hint("is it of another namespace, or of a module? The leader has its own recent runs only; barbless runs lists them")
+            .exit(Exit::NotFound));
+    }
+    let (mut items, mut bytes) = (Vec::new(), 0);
+    if query.view == View::Queues && query.scope == Scope::Modules {
+        items = common_queues(shared, &ids, query.options.show_secrets);
+    }
+    let standings = standings(shared, query);
+    for id in &ids {
+        let more = items_of(shared, id, query, &standings).await?;
+        bytes += Sum::of(&more).bytes;
+        if bytes > ANSWER_BYTES {
+            return Err(Report::new("AnswerTooLarge", format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))
+                .hint("ask for one application or one hook")
+                .exit(Exit::Usage));
+        }
+        items.extend(more);
+    }
+    if of_runs {
+        items.sort_by_key(|item| item["run"].as_u64());
+        runs::keep_tail(&mut items, query.options.tail);
+    }
+    Ok(if run.is_some() && query.view == View::Runs {
+        items.pop().unwrap_or_default()
+    } else {
+        Value::from_iter([("items", items)])
+    })
+}
+
+/// What one application adds to an answer, masked.
+async fn items_of(
+    shared: &Shared,
+    id: &ApplicationId,
+    query: &Query,
+    standings: &[Value],
+) -> Result<Vec<Value>, Report> {
+    let Query { scope, view, options } = query;
+    let mut inspection = handle(shared, id).and_then(|handle| handle.inspect());
+    let rendered = match &mut inspection {
+        Some(inspection) if *view == View::Render => inspection.render().await,
+        _ => Ok(()),
+    };
+    let secrets = if options.show_secrets {
+        Secrets::shown()
+    } else {
+        inspection.as_ref().map(Inspection::secrets).unwrap_or_default()
+    };
+    // A template can put any value into its error.
+    rendered.map_err(|failure| Report {
+        message: secrets.mask_text(&failure.message),
+        exit: Exit::Failed,
+        ..failure.into()
+    })?;
+    let records = shared.services.runs.of(&id.to_string());
+    // Runs outlive their application for a while.
+    let is_known = inspection.is_some() || !records.is_empty();
+    let records = records.iter().filter(|record| runs::is_selected(record, options));
+    let items = match (view, &inspection) {
+        (View::Runs, _) if is_known => records.map(|record| runs::run_document(record, None, options)).collect(),
+        (View::Logs, _) if is_known => {
+            records.flat_map(|record| runs::log_entries(record, options.show_secrets)).collect()
+        }
+        (View::Queues, Some(it)) => it.queues(),
+        (View::Snapshots, Some(it)) => it.snapshots(options.hook.as_deref(), &secrets),
+        (View::Scheduler, Some(it)) => {
+            let mut item = it.scheduler();
+            for (key, value) in
+                standings.iter().filter(|it| it["name"] == id.name()).filter_map(Value::as_object).flatten()
+            {
+                item[key] = value.clone();
+            }
+            vec![item]
+        }
+        (View::Render, Some(it)) => it.manifests(&secrets),
+        (View::Dump, Some(it)) => vec![it.dump(&secrets)],
+        _ if scope.name().is_some() => {
+            return Err(Report { message: "the operator does not run it".to_owned(), ..not_found(scope) });
+        }
+        _ => Vec::new(),
+    };
+    Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
+}
+
+fn ids(shared: &Shared, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
+    let mut modules = shared.modules().into_iter().flat_map(|modules| modules.ids()).cloned();
+    Ok(match scope {
+        Scope::One(id) => vec![id.clone()],
+        Scope::All | Scope::Namespace(_) => {
+            let all = shared.fleet.handles().into_iter().map(|(id, _)| id);
+            all.filter(|id| scope.namespace().is_none_or(|namespace| namespace == id.namespace())).collect()
+        }
+        Scope::Module(name) => vec![modules.find(|id| id.name() == name).ok_or_else(|| not_found(scope))?],
+        Scope::Modules => modules.collect(),
+    })
+}
+
+fn handle(shared: &Shared, id: &ApplicationId) -> Option<Handle> {
+    if id.is_module() { shared.modules()?.get(id.name()) } else { shared.fleet.get(id) }
+}
+
+/// Refuses a hook that none of them has, or has a run of. Nothing can be said while no package is loaded.
+fn confirm_hook(shared: &Shared, ids: &[ApplicationId], hook: &str) -> Result<(), Report> {
+    let apps: Vec<_> = ids.iter().filter_map(|id| Some(handle(shared, id)?.state())).collect();
+    let loaded = || apps.iter().filter_map(|app| app.loaded());
+    let known: BTreeSet<&str> = loaded().flat_map(|it| &it.hooks).map(|it| it.name.as_str()).collect();
+    let has_run = |id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.hook == hook);
+    if loaded().next().is_none() || known.contains(hook) || ids.iter().any(has_run) {
+        return Ok(());
+    }
+    Err(Report::new(NO_SUCH_HOOK, format!("there is no hook '{hook}'"))
+        .hint(format!("the hooks are: {}", runs::some_of(known)))
+        .exit(Exit::NotFound))
+}
+
+/// `main` and the parallel queues. Their errors can quote the secrets of any module.
+fn common_queues(shared: &Shared, ids: &[ApplicationId], show_secrets: bool) -> Vec<Value> {
+    let queues = shared.modules().and_then(|modules| modules.scheduler(|it| it.queue_views(reconciler::now())));
+    let mut queues = queues.unwrap_or_default();
+    let mut errors: Vec<_> =
+        queues.iter_mut().flat_map(|it| &mut it.tasks).filter_map(|it| it.error.as_mut()).collect();
+    if !show_secrets && !errors.is_empty() {
+        for secrets in ids.iter().filter_map(|id| Some(handle(shared, id)?.inspect()?.secrets())) {
+            for text in errors.iter_mut().flat_map(|error| error.hint.iter_mut().chain([&mut error.message])) {
+                *text = secrets.mask_text(text);
+            }
+        }
+    }
+    queues
+        .iter()
+        .map(|it| json!({"system": ADDON_OPERATOR, "name": it.name, "length": it.length, "tasks": it.tasks}))
+        .collect()
+}
+
+/// Where each module stands in the converge.
+fn standings(shared: &Shared, query: &Query) -> Vec<Value> {
+    let modules = shared.modules().filter(|_| query.view == View::Scheduler && query.scope.has_modules());
+    modules.and_then(|it| it.scheduler(Scheduler::module_views)).iter().flatten().map(|view| json!(view)).collect()
+}

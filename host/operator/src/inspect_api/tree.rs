@@ -1,0 +1,226 @@
+//! The objects of an application, what they own, and how each does. What cannot be read is noted and left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use barbless_cluster::{Cluster, Error, Record};
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::{APPLICATION_ANNOTATION, ReleaseStatus};
+use barbless_engine::format::{list, text_of};
+use barbless_health::{Health, Verdict, assess, container_problem};
+use futures::StreamExt as _;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// Kinds that lead from an object of a release to its containers.
+const WORKLOADS: [(&str, &str); 7] = [
+    ("apps", "Deployment"),
+    ("apps", "StatefulSet"),
+    ("apps", "DaemonSet"),
+    ("apps", "ReplicaSet"),
+    ("batch", "CronJob"),
+    ("batch", "Job"),
+    ("", "Pod"),
+];
+/// Requests at once.
+const PARALLEL: usize = 8;
+/// Objects of a release that are read, with one request each. A forged record can list any number.
+const OBJECTS: usize = 2000;
+/// Namespaces of a module whose workloads are listed.
+const NAMESPACES: usize = 16;
+/// Levels of owners: a custom resource, a Deployment, a ReplicaSet and a Pod are four.
+const DEPTH: usize = 8;
+
+#[derive(Debug, Default)]
+pub struct Tree {
+    pub(super) roots: Vec<Node>,
+    pub(super) notes: Vec<String>,
+    /// The objects as the release has them, to learn secrets from.
+    pub(super) rendered: Vec<Value>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Node {
+    #[serde(flatten)]
+    pub(super) object: ObjectRef,
+    pub(super) uid: String,
+    created: Value,
+    /// Nothing for a kind without a check.
+    pub(super) health: Option<Health>,
+    /// Of a Pod: the one that is in trouble.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) container: Option<Container>,
+    pub(super) children: Vec<Self>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Container {
+    pub(super) name: String,
+    pub(super) problem: String,
+    /// It has run, so it may have said something.
+    #[serde(skip)]
+    pub(super) has_log: bool,
+    /// What failed is the instance before the current one.
+    #[serde(skip)]
+    pub(super) previous: bool,
+}
+
+pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
+    let mut notes = Vec::new();
+    let history = cluster.release_history(id).await.unwrap_or_else(|error| {
+        notes.push(format!("only workloads are shown, since the release cannot be read: {}", error.chain()));
+        Vec::new()
+    });
+    let is_deployed = history.last().is_some_and(|last| last.status == ReleaseStatus::Deployed);
+    let mut inventory = Record::inventory_of(&history);
+    notes.extend(truncate(&mut inventory));
+    let reads = inventory.into_iter().map(async |item| (cluster.get(&item.target).await, item));
+    let mut reads = futures::stream::iter(reads).buffered(PARALLEL);
+    // Whoever can write Secrets in the namespace can forge a record; it must not open other namespaces.
+    let is_own = |live: &Value| {
+        live["metadata"]["namespace"] == id.namespace()
+            || live["metadata"]["annotations"][APPLICATION_ANNOTATION] == id.to_string().as_str()
+            || (id.is_module() && live["metadata"]["labels"][INSTANCE_LABEL] == id.label())
+    };
+    let (mut roots, mut missing) = (Vec::new(), Vec::new());
+    while let Some((live, item)) = reads.next().await {
+        match live {
+            Ok(Some(live)) if is_own(&live) => roots.push(live),
+            Ok(_) | Err(Error::KindNotServed { .. }) => missing.extend((!item.transient).then_some(item.target)),
+            Err(error) => notes.push(error.chain()),
+        }
+    }
+    let elsewhere = roots.iter().filter(|it| WORKLOADS.iter().any(|(_, kind)| it["kind"] == *kind));
+    let elsewhere = elsewhere.map(|it| text_of(&it["metadata"]["namespace"])).filter(|it| id.may_enter(it));
+    let namespaces: BTreeSet<&str> = elsewhere.chain([id.namespace()]).collect();
+    if namespaces.len() > NAMESPACES {
+        notes.push(format!("Pods are shown for only {NAMESPACES} of {} namespaces", namespaces.len()));
+    }
+    let mut workloads = Vec::new();
+    for namespace in namespaces.into_iter().take(NAMESPACES) {
+        for (group, kind) in WORKLOADS {
+            let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
+            match cluster.list(&gvk, Some(namespace), "").await {
+                Ok(objects) => workloads.extend(objects),
+                Err(error) => notes.push(error.chain()),
+            }
+        }
+    }
+    // Helm hooks, and what hooks of the package have made.
+    let labelled =
+        workloads.iter().filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == id.label() && owner(it).is_none());
+    roots.extend(labelled.cloned());
+    let mut roots = build(&roots, &workloads);
+    let absent = if is_deployed { "it was applied and is gone" } else { "" };
+    roots.extend(missing.into_iter().map(|object| Node {
+        object,
+        uid: String::new(),
+        created: Value::Null,
+        health: Some(Health::new(Verdict::Missing, absent)),
+        container: None,
+        children: Vec::new(),
+    }));
+    Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
+}
+
+/// Bounds an inventory, with a note if something is left out.
+fn truncate<T>(inventory: &mut Vec<T>) -> Option<String> {
+    let all = inventory.len();
+    inventory.truncate(OBJECTS);
+    (all > OBJECTS).then(|| format!("only {OBJECTS} of the {all} objects of the release are shown"))
+}
+
+/// Takes the verdicts of custom checks from `status.health`: only the operator has their scripts. Those of built-in checks
+/// stay, since they are newer.
+pub fn take_verdicts(roots: &mut [Node], reported: &Value) {
+    let below = |part: &str| if part.is_empty() { String::new() } else { format!("{part}/") };
+    for node in roots.iter_mut().filter(|node| !node.uid.is_empty()) {
+        let ObjectRef { gvk, namespace, name } = &node.object;
+        let key = format!("{}{}:{}{name}", below(&gvk.group), gvk.kind, below(namespace));
+        if let Some(resource) = list(&reported["resources"]).iter().find(|it| it["resource"] == key)
+            && !matches!(text_of(&resource["check"]), "" | "built-in")
+            && let Ok(verdict) = text_of(&resource["status"]).parse()
+        {
+            node.health = Some(Health::new(verdict, text_of(&resource["message"])));
+        }
+    }
+}
+
+fn owner(object: &Value) -> Option<&str> {
+    let owners = list(&object["metadata"]["ownerReferences"]);
+    owners.iter().find(|it| it["controller"] == true).or(owners.first())?["uid"].as_str()
+}
+
+/// The roots, each once, with those of the other objects that they own.
+pub fn build(roots: &[Value], others: &[Value]) -> Vec<Node> {
+    let mut owned: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+    // Earlier revisions of a Deployment.
+    let is_history =
+        |it: &Value| it["kind"] == "ReplicaSet" && it["spec"]["replicas"] == 0 && it["status"]["replicas"] == 0;
+    for object in others.iter().filter(|it| !is_history(it)) {
+        if let Some(owner) = owner(object) {
+            owned.entry(owner).or_default().push(object);
+        }
+    }
+    let mut seen = BTreeSet::new();
+    roots.iter().filter_map(|root| node(root, &owned, &mut seen, DEPTH)).collect()
+}
+
+fn node(live: &Value, owned: &BTreeMap<&str, Vec<&Value>>, seen: &mut BTreeSet<String>, depth: usize) -> Option<Node> {
+    let (object, uid) = (ObjectRef::of(live).ok()?, text_of(&live["metadata"]["uid"]));
+    if depth == 0 || !seen.insert(uid.to_owned()) {
+        return None;
+    }
+    let children =
+        owned.get(uid).into_iter().flatten().filter_map(|child| node(child, owned, seen, depth - 1)).collect();
+    Some(Node {
+        object,
+        uid: uid.to_owned(),
+        created: live["metadata"]["creationTimestamp"].clone(),
+        health: health(live),
+        container: container(live),
+        children,
+    })
+}
+
+/// The verdict, with what the checks leave unsaid.
+fn health(live: &Value) -> Option<Health> {
+    let finalizers: Vec<&str> = list(&live["metadata"]["finalizers"]).iter().map(text_of).collect();
+    if live["metadata"]["deletionTimestamp"].is_string() && !finalizers.is_empty() {
+        return Some(Health::new(
+            Verdict::Progressing,
+            format!("its deletion waits for the finalizers {}", finalizers.join(", ")),
+        ));
+    }
+    let mut health = assess(live)?;
+    if health.status != Verdict::Healthy && health.message.is_empty() {
+        let unmet = list(&live["status"]["conditions"]).iter().filter(|it| it["status"] == "False");
+        health.message = unmet.filter_map(|it| it["message"].as_str()).next_back().unwrap_or_default().to_owned();
+    }
+    Some(health)
+}
+
+fn container(pod: &Value) -> Option<Container> {
+    let of = |field: &'static str| list(&pod["status"][field]).iter().map(move |status| (field, status));
+    let mut statuses = of("initContainerStatuses").chain(of("containerStatuses"));
+    let failing = statuses
+        .clone()
+        .find_map(|(field, status)| Some((status, container_problem(&json!({"status": {field: [status]}}))?)));
+    let (status, problem) = failing.or_else(|| {
+        let (_, status) = statuses.find(|(_, it)| it["ready"] == false && it["state"]["running"].is_object())?;
+        Some((status, format!("container {} is running and not ready", status["name"])))
+    })?;
+    let previous = status["lastState"]["terminated"].is_object() && !status["state"]["terminated"].is_object();
+    let has_log = previous || !status["state"]["waiting"].is_object();
+    Some(Container { name: text_of(&status["name"]).to_owned(), problem, has_log, previous })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_huge_inventory_is_truncated_with_a_note() {
+        let mut inventory = vec![0; 2001];
+        assert!(super::truncate(&mut inventory).unwrap().contains("2000 of the 2001"));
+        assert_eq!(super::truncate(&mut inventory), None);
+    }
+}

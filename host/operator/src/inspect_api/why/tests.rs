@@ -1,0 +1,95 @@
+use serde_json::json;
+
+use super::super::{status, tree};
+use super::*;
+
+fn application(state: &str, reason: &str, message: &str) -> Value {
+    status::status(&json!({
+        "metadata": {"namespace": "shop", "name": "web", "generation": 2},
+        "status": {"observedGeneration": 2, "summary": {"state": state, "message": message},
+                   "conditions": [{"type": "Installed", "status": "False", "reason": reason, "message": message}]},
+    }))
+}
+
+fn object(api_version: &str, kind: &str, name: &str, owner: &str, status: &Value) -> Value {
+    json!({"apiVersion": api_version, "kind": kind, "status": status, "spec": {"restartPolicy": "Always"},
+           "metadata": {"namespace": "shop", "name": name, "uid": name, "ownerReferences": [{"uid": owner}]}})
+}
+
+fn pod(name: &str, container: &Value) -> Value {
+    let fine = json!({"name": "sidecar", "ready": true, "state": {"running": {}}});
+    object("v1", "Pod", name, "root", &json!({"phase": "Running", "containerStatuses": [fine, container]}))
+}
+
+fn crashing() -> Value {
+    json!({"name": "app", "ready": false, "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+           "lastState": {"terminated": {"exitCode": 3}}})
+}
+
+/// The first object is the root.
+fn of(status: &Value, objects: &[Value]) -> Diagnosis {
+    let roots = tree::build(objects.get(..1).unwrap_or_default(), objects);
+    diagnose(status, &Operator::Running("a is the leader".to_owned()), "system", &roots).0
+}
+
+#[test]
+fn the_crashing_container_is_found_below_any_owner_even_in_a_cycle() {
+    let root = object("example.com/v1", "Database", "root", "b", &json!({}));
+    let starting = pod("a", &json!({"name": "app", "ready": false, "state": {"running": {}}}));
+    let diagnosis = of(&application("Degraded", "Degraded", "\u{1b}[2J"), &[root, starting, pod("b", &crashing())]);
+    let chain: Vec<_> =
+        diagnosis.causes.iter().flatten().map(|it| (it.subject.as_str(), it.message.as_str())).collect();
+    let container = ("container \"app\"", "is waiting: CrashLoopBackOff, last exit code 3");
+    assert_eq!(chain, [("Database/root", ""), ("Pod/b", "Degraded"), container]);
+    let commands: Vec<_> = diagnosis.next.iter().map(|it| it.command.as_str()).collect();
+    assert_eq!(commands, ["kubectl logs b -n shop -c app --previous", "kubectl describe pod b -n shop"]);
+}
+
+#[test]
+fn a_container_that_never_ran_has_no_log_and_a_finished_job_no_fault() {
+    let unpulled = pod("a", &json!({"name": "app", "state": {"waiting": {"reason": "ImagePullBackOff"}}}));
+    assert_eq!(
+        of(&application("Pending", "Pending", ""), &[unpulled]).next[0].command,
+        "kubectl describe pod a -n shop"
+    );
+    let job = object("batch/v1", "Job", "root", "", &json!({"conditions": [{"type": "Complete", "status": "True"}]}));
+    let diagnosis = of(&application("Ready", "", ""), &[job, pod("a", &crashing())]);
+    assert!(diagnosis.causes.is_empty() && diagnosis.next.is_empty(), "{diagnosis:?}");
+}
+
+#[test]
+fn each_obstacle_has_its_next_command() {
+    for (reason, message, command) in [
+        ("RequirementsUnmet", "needs postgres", "barbless scheduler shop/web"),
+        ("SettingsInvalid", "replicas", "kubectl edit applications.deckhouse.io web -n shop"),
+        ("ManifestsApplyFailed", "refused", "barbless render shop/web"),
+        ("HookFailed", "Oops: hook 'a': Oops: no", "barbless logs shop/web --hook a"),
+        ("HookFailed", "hook '$(id)': no", "barbless logs shop/web --hook '$(id)'"),
+        ("", "hook 'a': binding 'b' is not synchronised: no", "barbless snapshots shop/web --hook a"),
+        ("LoadFromFilesystemFailed", "hook 'a', binding 'b': denied", "barbless queue dump shop/web -o yaml"),
+        ("Pending", "fetching", "barbless queue dump shop/web"),
+    ] {
+        assert_eq!(of(&application("Failed", reason, message), &[]).next[0].command, command);
+    }
+}
+
+#[test]
+fn a_ready_status_is_doubted_when_nobody_keeps_it_up_to_date() {
+    let mut status = application("Ready", "", "");
+    let causes = |status: &Value, operator| diagnose(status, &operator, "system", &[]).0.causes.len();
+    assert_eq!(causes(&status, Operator::Down(String::new())), 1);
+    assert_eq!(causes(&status, Operator::Unknown(String::new())), 0);
+    status["generation"] = json!(3);
+    assert_eq!(causes(&status, Operator::Unknown(String::new())), 1);
+    assert_eq!(causes(&status, Operator::Running(String::new())), 1);
+}
+
+#[test]
+fn the_verdict_of_a_custom_check_is_followed() {
+    let mut roots = tree::build(&[object("example.com/v1", "Database", "db", "", &json!({}))], &[]);
+    for (check, length) in [("built-in", 0), ("example.com/Database", 1)] {
+        let resource = json!({"resource": "example.com/Database:shop/db", "status": "Degraded", "check": check});
+        tree::take_verdicts(&mut roots, &json!({"resources": [resource]}));
+        assert_eq!(worst_path(&roots).len(), length);
+    }
+}

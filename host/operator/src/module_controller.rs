@@ -1,0 +1,353 @@
+//! The loop of the scheduler: take an input, ask the domain, perform what it says. Nothing here decides.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use barbless_cluster::crd::ModuleSpec;
+use barbless_cluster::{Error, SeenModule};
+use barbless_domain::configuration::Configuration;
+use barbless_domain::converge::{Found, Input, ModuleId, Output, Scheduler};
+use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::PackageSource;
+use barbless_domain::pipeline::Intervals;
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::requirement::{Platform, parse_version};
+use barbless_engine::bundle::Bundles;
+use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::{self, Handle, Instance, LoopClock, Services, cluster_failure};
+use futures::future::{BoxFuture, join_all, try_join_all};
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::modules::{Modules, Running};
+use crate::shared::Shared;
+use purge::purge;
+
+mod configs;
+mod objects;
+mod purge;
+
+pub(crate) use objects::stand_by;
+
+/// Runs the modules until it is told to stop; ends when they have. A module whose grant changes gets a new loop, so
+/// that no watch and no hook goes on with the old grant.
+pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &CancellationToken) {
+    let mut failures = 0;
+    while let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules))).await {
+        match found {
+            Ok((seen, present)) => {
+                let (mut conductor, inbox) = Conductor::start(shared, modules, &seen, &present);
+                let why = stop.run_until_cancelled(Box::pin(conductor.run(&seen, inbox))).await;
+                conductor.loops.values().for_each(Handle::drain);
+                join_all(conductor.loops.values().map(Handle::ended)).await;
+                let Some(why) = why else { return };
+                tracing::info!(why, "the modules start anew");
+                failures = 0;
+            }
+            Err(error) => tracing::warn!(error = error.chain(), "the modules cannot start yet"),
+        }
+        failures += 1;
+        stop.run_until_cancelled(tokio::time::sleep(modules.policy.backoff.wait(failures, None))).await;
+    }
+}
+
+/// Writes the Modules. Gives them, and those of which something is in the cluster.
+async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<ModuleId, SeenModule>, Found), Error> {
+    let cluster = &shared.services.cluster;
+    shared.registrar.resume().await?;
+    cluster.ensure_namespace(&modules.namespace).await?;
+    let mut writes = Vec::new();
+    for (module, (id, package)) in &modules.packages {
+        let (weight, critical) = modules.graph.get(*module).map_or((0, true), |it| (it.weight.into(), it.critical));
+        let spec = ModuleSpec {
+            version: package.manifest.version.to_string(),
+            namespace: modules.namespace.clone(),
+            weight,
+            critical,
+        };
+        writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
+    }
+    let seen = BTreeMap::from_iter(try_join_all(writes).await?);
+    let removed =
+        Failure::new("ModuleRemoved", "the platform no longer has this module: its hooks and webhooks do not run")
+            .hint("it is purged when a converge has ended; see barbless queue list");
+    for module in cluster.modules().await? {
+        if module.namespace == modules.namespace && modules.graph.id(&module.name).is_none() {
+            cluster.refuse_module(&module, &removed).await?;
+        }
+    }
+    let releases = cluster.module_releases(&modules.namespace).await?;
+    let mut present = Found::new();
+    for (module, SeenModule { name, desired, .. }) in &seen {
+        // A first installation has ended half-way, or none has begun: no loop would answer its webhooks or remove them.
+        if *module != ModuleId::GLOBAL && desired.recorded.provides().is_none() && !releases.contains(name) {
+            shared.registrar.withdraw(name).await?;
+        }
+        let version = if desired.recorded.has_begun() {
+            desired.recorded.provides().map(str::to_owned)
+        } else if releases.contains(name) {
+            // Its Module may have been deleted, and its status with it.
+            let history = cluster.release_history(&modules.packages[module].0).await?;
+            history.into_iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1)
+        } else {
+            continue;
+        };
+        present.insert(*module, version.and_then(|it| parse_version(&it).ok()));
+    }
+    Ok((seen, present))
+}
+
+/// The bundle of a module is read once, with the folder.
+struct Bundle(Arc<PackageSource>);
+
+impl Bundles for Bundle {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(std::future::ready(Ok(PackageSource::clone(&self.0))))
+    }
+}
+
+struct Conductor<'a> {
+    shared: &'a Shared,
+    modules: &'a Modules,
+    /// What new loops start with.
+    configuration: Configuration,
+    /// The loops that were told to end because their grant changed.
+    restarting: BTreeSet<ModuleId>,
+    /// What each loop was told last.
+    desired: BTreeMap<ModuleId, Desired>,
+    loops: BTreeMap<ModuleId, Handle>,
+    /// What modules see.
+    platform: watch::Sender<Platform>,
+    /// Needs no bound of its own: a module says at most two things a turn, and the global hooks one a run.
+    inputs: mpsc::UnboundedSender<Input>,
+    /// The discovery or the purge that is under way.
+    errand: Option<AbortOnDropHandle<()>>,
+    clock: LoopClock,
+}
+
+impl<'a> Conductor<'a> {
+    fn start(
+        shared: &'a Shared,
+        modules: &'a Modules,
+        seen: &BTreeMap<ModuleId, SeenModule>,
+        present: &Found,
+    ) -> (Self, mpsc::UnboundedReceiver<Input>) {
+        let configuration = shared.fleet.configuration().borrow().clone();
+        let mut scheduler =
+            Scheduler::new(Arc::clone(&modules.graph), modules.policy, configuration.platform.clone(), present);
+        scheduler.set_disabled_external_modules(configuration.absent_modules().disabled);
+        for (name, why) in &modules.doubtful_defaults {
+            if let Some(id) = modules.graph.id(name) {
+                scheduler.distrust_default(id, why.clone());
+            }
+        }
+        let ((inputs, inbox), platform) =
+            (mpsc::unbounded_channel(), watch::Sender::new(configuration.platform.clone()));
+        let mut conductor = Self {
+            shared,
+            modules,
+            configuration,
+            restarting: BTreeSet::new(),
+            desired: BTreeMap::new(),
+            loops: BTreeMap::new(),
+            platform,
+            inputs,
+            errand: None,
+            clock: LoopClock::start(),
+        };
+        for (&module, seen) in seen {
+            conductor.start_loop(module, seen);
+        }
+        *modules.running() = Some(Running { scheduler, loops: conductor.loops.clone() });
+        (conductor, inbox)
+    }
+
+    fn start_loop(&mut self, module: ModuleId, seen: &SeenModule) {
+        let (id, package) = &self.modules.packages[&module];
+        let (services, mut instance) = self.instance(id, Arc::clone(&package.source));
+        let inputs = self.inputs.clone();
+        instance.uid = Some(seen.uid.clone());
+        instance.scheduler = Some(Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))));
+        self.loops.insert(module, reconciler::start(services, instance));
+    }
+
+    fn instance(&self, id: &ApplicationId, source: Arc<PackageSource>) -> (Arc<Services>, Instance) {
+        let trust = self.configuration.trust_in_module(id.name());
+        // Any module could run a Pod as an account of the namespace that they share.
+        let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
+        let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
+        instance.operator_namespace = Some(self.shared.config.namespace.clone());
+        instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
+        instance.registrar = Some(Arc::clone(&self.shared.registrar));
+        let backoff = self.modules.policy.backoff;
+        instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
+        (services, instance)
+    }
+
+    /// Ends the loops whose grant changed.
+    fn reconfigure(&mut self, new: Configuration) {
+        for (module, (id, _)) in &self.modules.packages {
+            if new.trust_in_module(id.name()) != self.configuration.trust_in_module(id.name()) {
+                tracing::info!(module = id.name(), "restarting the module because its grant changed");
+                self.restarting.insert(*module);
+                self.loops[module].drain();
+            }
+        }
+        if let Some(running) = self.modules.running().as_mut() {
+            running.scheduler.set_disabled_external_modules(new.absent_modules().disabled);
+        }
+        self.configuration = new;
+    }
+
+    /// Waits until the loop of a module has ended, and reads the status that it left.
+    fn ended(&self, module: ModuleId) -> BoxFuture<'a, (ModuleId, Recorded)> {
+        let (handle, shared, modules) = (self.loops[&module].clone(), self.shared, self.modules);
+        Box::pin(async move {
+            handle.ended().await;
+            let name = modules.graph.name(module);
+            loop {
+                match shared.cluster.modules().await {
+                    Ok(all) => {
+                        let own = all.into_iter().find(|it| it.name == name);
+                        return (module, own.map(|it| it.desired.recorded).unwrap_or_default());
+                    }
+                    Err(error) => tracing::warn!(module = name, error = error.chain(), "the module cannot restart yet"),
+                }
+                tokio::time::sleep(modules.policy.backoff.first).await;
+            }
+        })
+    }
+
+    async fn restart(&mut self, module: ModuleId, seen: &SeenModule, recorded: Recorded) {
+        self.start_loop(module, seen);
+        let (desired, now) = (Desired { recorded, ..self.desired[&module].clone() }, self.clock.now());
+        let outputs = self.modules.running().as_mut().map(|running| {
+            running.loops.clone_from(&self.loops);
+            running.scheduler.restarted(module, desired, now)
+        });
+        self.perform(outputs.unwrap_or_default()).await;
+    }
+
+    /// Returns with the reason for which the modules have to start anew.
+    async fn run(
+        &mut self,
+        seen: &BTreeMap<ModuleId, SeenModule>,
+        mut inbox: mpsc::UnboundedReceiver<Input>,
+    ) -> &'static str {
+        let (changes, mut wishes) = mpsc::channel(1);
+        let following = Box::pin(configs::follow(self.shared, self.modules, seen, changes));
+        let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
+        let mut configuration = self.shared.fleet.configuration();
+        configuration.mark_changed();
+        let conducting = async {
+            let mut input = Input::Configured(wishes.recv().await?);
+            loop {
+                if matches!(input, Input::Signal(ModuleId::GLOBAL, _))
+                    && let Some(values) = self.loops[&ModuleId::GLOBAL].values()
+                {
+                    self.step(Input::GlobalValues(values)).await;
+                }
+                self.step(input).await;
+                let pause = self.clock.until(self.modules.scheduler(Scheduler::wake).flatten());
+                let is_drained = inbox.is_empty();
+                input = tokio::select! {
+                    Some(input) = inbox.recv() => input,
+                    Some(changed) = wishes.recv() => Input::Configured(changed),
+                    Ok(()) = configuration.changed() => {
+                        let new = configuration.borrow_and_update().clone();
+                        self.reconfigure(new);
+                        Input::Platform(self.configuration.platform.clone())
+                    }
+                    // The last signals of the old loop come first.
+                    Some((module, recorded)) = ends.next(), if is_drained => {
+                        if !self.restarting.remove(&module) {
+                            return Some("a loop ended in a panic: this is a bug of the host");
+                        }
+                        Box::pin(self.restart(module, &seen[&module], recorded)).await;
+                        ends.push(self.ended(module));
+                        Input::Tick
+                    }
+                    () = tokio::time::sleep(pause) => Input::Tick,
+                };
+            }
+        };
+        tokio::select! {
+            Some(why) = conducting => why,
+            () = following => "a Module was deleted",
+        }
+    }
+
+    async fn step(&mut self, input: Input) {
+        if let Input::Configured(wishes) = &input {
+            self.desired.extend(wishes.iter().map(|(module, wish)| (*module, wish.desired.clone())));
+        }
+        let now = self.clock.now();
+        let outputs = self.modules.running().as_mut().map(|it| it.scheduler.step(input, now)).unwrap_or_default();
+        self.perform(outputs).await;
+    }
+
+    async fn perform(&mut self, outputs: Vec<Output>) {
+        for output in outputs {
+            match output {
+                Output::Tell(module, _) if self.restarting.contains(&module) => {}
+                Output::Tell(module, event) => self.loops[&module].send(*event).await,
+                Output::Discover(ticket) => {
+                    let discovery = discover(Arc::clone(&self.shared.services), self.modules.namespace.clone());
+                    self.send_on_errand(
+                        async move { Input::Discovered(ticket, discovery.await.map_err(cluster_failure)) },
+                    );
+                }
+                Output::Purge(ticket, name) => {
+                    // What has no name of a module is not ours.
+                    let id = ApplicationId::module(&self.modules.namespace, &name).ok();
+                    let purging = id
+                        .map(|id| self.instance(&id, Arc::default()))
+                        .map(|(services, instance)| Box::pin(purge(services, instance)));
+                    self.send_on_errand(async move { Input::Purged(ticket, try_join_all(purging).await.map(drop)) });
+                }
+                Output::Decided(platform) => drop(self.platform.send_replace(Platform::clone(&platform))),
+                Output::Provide(provided) => {
+                    let disabled = self.modules.scheduler(|it| it.disabled_modules().clone());
+                    self.shared.fleet.provide(provided, disabled.unwrap_or_default());
+                }
+                Output::Pause(paused) => drop(self.modules.paused.send_replace(Some(paused))),
+                Output::Ended(queue, task, failure) => {
+                    let (task, detail) = task.describe(&self.modules.graph);
+                    self.shared.services.metrics.process().module_task(task, failure.is_none());
+                    match failure {
+                        None => tracing::info!(%queue, task, detail, "task done"),
+                        Some(Failure { reason, message, .. }) => {
+                            tracing::warn!(%queue, task, detail, error.code = reason, error.message = message, "task failed");
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// One that the scheduler has abandoned ends here at the latest.
+    fn send_on_errand(&mut self, errand: impl Future<Output = Input> + Send + 'static) {
+        let inputs = self.inputs.clone();
+        self.errand = Some(AbortOnDropHandle::new(tokio::spawn(async move { drop(inputs.send(errand.await)) })));
+    }
+}
+
+impl Drop for Conductor<'_> {
+    fn drop(&mut self) {
+        self.loops.values().for_each(Handle::stop);
+        *self.modules.running() = None;
+        // Applications that have begun go on with the platform that they have.
+        self.modules.paused.send_modify(|paused| *paused = paused.and(Some(false)));
+    }
+}
+
+/// The names of all modules that have a release or a Module.
+async fn discover(services: Arc<Services>, namespace: String) -> Result<Vec<String>, Error> {
+    let mut names = BTreeSet::from_iter(services.cluster.module_releases(&namespace).await?);
+    names
+        .extend(services.cluster.modules().await?.into_iter().filter(|it| it.namespace == namespace).map(|it| it.name));
+    Ok(Vec::from_iter(names))
+}

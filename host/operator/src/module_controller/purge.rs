@@ -1,0 +1,40 @@
+//! Removes a module whose package is gone.
+
+use std::sync::Arc;
+
+use barbless_cluster::crd::{self, ModuleSpec};
+use barbless_cluster::{Cluster, Error, EventType, MODULE, SeenModule};
+use barbless_domain::approval::APPROVAL_REQUIRED;
+use barbless_domain::event::Failure;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_engine::reconciler::{self, Instance, Services, cluster_failure};
+
+pub(super) async fn purge(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
+    let id = instance.id.clone();
+    match reconciler::purge_module(Arc::clone(&services), instance).await {
+        Ok(()) => services.cluster.delete_module(id.name()).await.map_err(cluster_failure),
+        Err(mut failure) if failure.reason == APPROVAL_REQUIRED => {
+            failure.message += "; cause: the modules folder no longer has this module";
+            Box::pin(ask_for_approval(&services.cluster, &id, &failure)).await.map_err(cluster_failure)?;
+            Err(failure)
+        }
+        failed => failed,
+    }
+}
+
+/// The module has no loop that would write its status, and may have no Module to annotate.
+async fn ask_for_approval(cluster: &Cluster, id: &ApplicationId, why: &Failure) -> Result<(), Error> {
+    let target = ObjectRef { gvk: crd::gvk(MODULE), namespace: String::new(), name: id.name().to_owned() };
+    let module = match cluster.get(&target).await? {
+        Some(live) if live["status"]["summary"]["message"] == why.message => return Ok(()),
+        Some(live) => SeenModule::of(&live),
+        None => {
+            cluster
+                .put_module(id.name(), &ModuleSpec { namespace: id.namespace().to_owned(), ..ModuleSpec::default() })
+                .await?
+        }
+    };
+    cluster.refuse_module(&module, why).await?;
+    cluster.event(id, &module.uid, EventType::Warning, &why.reason, &why.message, jiff::Timestamp::now()).await;
+    Ok(())
+}

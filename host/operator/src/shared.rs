@@ -1,0 +1,55 @@
+//! The state that all parts of an operator share.
+
+use std::sync::Arc;
+
+use barbless_cluster::{Cluster, Fence};
+use barbless_engine::reconciler::Services;
+use barbless_engine::reconciler::webhooks::Registrar;
+
+use crate::catalog::Catalogue;
+use crate::config::Config;
+use crate::fleet::Fleet;
+use crate::modules::Modules;
+
+/// What all parts of an operator work with, in every replica.
+#[derive(Debug)]
+pub struct Shared {
+    /// What it was started with.
+    pub config: Config,
+    /// The cluster, for what every replica may do.
+    pub cluster: Cluster,
+    /// What applications share. Their cluster takes writes only from the leader.
+    pub services: Arc<Services>,
+    /// Where packages come from.
+    pub catalogue: Catalogue,
+    /// The applications.
+    pub fleet: Fleet,
+    pub(crate) registrar: Arc<Registrar>,
+    pub(crate) fence: Fence,
+}
+
+impl Shared {
+    /// Whether this process holds the Lease.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.fence.is_open()
+    }
+
+    /// Its modules, if it has any.
+    #[must_use]
+    pub fn modules(&self) -> Option<&Modules> {
+        self.config.modules.as_deref()
+    }
+
+    /// Whether it knows all Applications, and so could take over.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.fleet.is_synced()
+    }
+}
+
+/// Name of the Lease, in the namespace of the operator.
+pub const LEASE: &str = "barbless";
+
+/// The namespace in which commands look for the operator by default.
+pub const DEFAULT_NAMESPACE: &str = "barbless-system";

@@ -1,0 +1,59 @@
+//! One module for each command, and the dispatch to it.
+
+use barbless_engine::bundle::platform;
+use barbless_engine::process::runtime;
+use barbless_engine::report::{Exit, Report};
+
+use crate::cli::{Cli, Command};
+use crate::telemetry;
+
+mod build;
+mod crds;
+mod debug;
+pub(crate) mod dev;
+mod devcluster;
+mod health;
+mod inspect;
+pub(crate) mod operator;
+mod package;
+mod permissions;
+pub(crate) mod plan;
+mod render;
+pub(crate) mod replay;
+mod runs;
+mod test;
+
+/// Does what was typed.
+///
+/// # Errors
+/// A report for the user.
+pub fn run(cli: Cli) -> Result<Exit, Report> {
+    let _telemetry = telemetry::start(&cli)?;
+    match cli.command {
+        Command::Dev(args) if platform::is_platform(&args.package) => runtime()?.block_on(dev::platform::run(&args)),
+        Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
+        Command::Operator(args) => runtime()?.block_on(operator::command(&args)),
+        Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
+        Command::Build(args) => build::command(&args),
+        Command::Package(command) => runtime()?.block_on(package::run(&command)),
+        Command::Render(args) => render::command(&args),
+        Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
+        Command::Permissions(args) => runtime()?.block_on(permissions::command(&args)),
+        Command::Health(args) => runtime()?.block_on(health::command(&args)),
+        Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => health::suite::test(&folder, output),
+        Command::Test(args) => runtime()?.block_on(test::command(&args)),
+        Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
+        Command::Runs(args) => runs::runs(&args),
+        Command::Logs(args) => runs::logs(&args),
+        Command::Replay(args) => runtime()?.block_on(replay::command(&args)),
+        Command::Inspect(args) => runtime()?.block_on(inspect::command(&args)),
+        Command::Crds => crds::command(),
+        Command::CompileComponent => Err(Report::new("InternalError", "the compiler is started before anything else")),
+    }
+}
+
+/// What the child process of the sandbox does.
+#[must_use]
+pub fn compile_component() -> std::process::ExitCode {
+    barbless_sandbox::compile_main()
+}

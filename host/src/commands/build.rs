@@ -1,0 +1,29 @@
+//! `barbless build`
+
+use barbless_engine::bundle::platform;
+use barbless_engine::report::{Exit, Report};
+
+use crate::output::print;
+use crate::{build, local_package};
+
+pub(super) fn command(args: &crate::cli::Build) -> Result<Exit, Report> {
+    let options =
+        build::Options { force: args.force, target_dir: args.target_dir.clone(), ..build::Options::default() };
+    let folders = match !args.crates && platform::is_platform(&args.package) {
+        true => platform::packages(&args.package)?,
+        false => vec![args.package.clone()],
+    };
+    let build = if args.crates { build::build_crates } else { build::build_package };
+    let mut built = Vec::new();
+    for folder in &folders {
+        built.extend(build(folder, &options).map_err(|error| local_package::build_report(&error))?);
+    }
+    for one in &built {
+        let how = if one.skipped { "up to date".to_owned() } else { format!("{:.1} s", one.seconds) };
+        print(&format!("{}\t{} bytes\t{}\t{how}\n", one.component.display(), one.bytes, one.digest))?;
+    }
+    if built.is_empty() {
+        tracing::warn!(folder = %args.package.display(), "there is nothing to build: no hooks/*/Cargo.toml");
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,211 @@
+//! The commands that inspect and unblock applications and modules: `get`, `status`, `why`, `tree`, `queue`, `snapshots`,
+//! `scheduler`, `dump`, `retry`, `skip` and `approve`.
+//!
+//! Each view is one JSON document, the same for a command and over the API; tables are made of that document. What the
+//! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_engine::format::list;
+use barbless_engine::report::{Exit, Report, printable};
+use barbless_operator::inspect_api::errors::{not_found, refusal};
+use barbless_operator::inspect_api::query::Options;
+use barbless_operator::inspect_api::query::{Query, Scope, View};
+use barbless_operator::inspect_api::{leader, status};
+use serde_json::{Value, json};
+
+use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
+use crate::output;
+use session::Session;
+use text::Style;
+
+mod approve;
+mod client;
+mod session;
+mod text;
+
+/// How long `skip` waits for the leader to confirm the names of hooks.
+const CONFIRMATION: Duration = Duration::from_secs(10);
+
+type Table = fn(&Value, Style) -> String;
+
+/// Runs a command.
+pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
+    let plain = Options::default();
+    match command {
+        DebugCommand::Get(args) => {
+            let options = Options { label_selector: args.selector.clone(), ..plain };
+            many(&args.many, View::Applications, options, text::applications).await
+        }
+        DebugCommand::Status(args) => one(args, View::Status, plain, text::status).await,
+        DebugCommand::Why(args) => one(args, View::Why, plain, text::why).await,
+        DebugCommand::Tree(args) => one(args, View::Tree, plain, text::tree).await,
+        DebugCommand::Queue(Queue::List(args)) => queues(args, text::queues).await,
+        DebugCommand::Queue(Queue::Dump(args)) => queues(args, text::tasks).await,
+        DebugCommand::Snapshots(args) => {
+            one(&args.one, View::Snapshots, Options { hook: args.hook.clone(), ..plain }, text::snapshots).await
+        }
+        DebugCommand::Scheduler(args) => many(args, View::Scheduler, plain, text::scheduler).await,
+        DebugCommand::Dump(args) => many(args, View::Dump, plain, text::dump).await,
+        DebugCommand::Retry(args) => {
+            let now = jiff::Timestamp::now().to_string();
+            annotate(&args.named, args.output, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
+        }
+        DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
+        DebugCommand::Skip(args) => {
+            Box::pin(confirm_hooks(args)).await?;
+            annotate(&args.named, args.output, |requests| skips(args, requests)).await
+        }
+    }
+}
+
+async fn one(args: &One, view: View, options: Options, table: Table) -> Result<Exit, Report> {
+    let session = Session::open(&args.named.connection).await?;
+    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
+    show(&session, Query { scope, view, options }, &args.format, table).await
+}
+
+async fn many(args: &Many, view: View, options: Options, table: Table) -> Result<Exit, Report> {
+    let session = Session::open(&args.connection).await?;
+    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), args.all_namespaces)?;
+    show(&session, Query { scope, view, options }, &args.format, table).await
+}
+
+/// Both systems, as far as the user may see them, unless a name or a namespace narrows it.
+async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
+    if args.application.is_some() || args.namespace.is_some() {
+        return many(args, View::Queues, Options::default(), table).await;
+    }
+    let session = Session::open(&args.connection).await?;
+    let options = Options { show_secrets: args.format.show_secrets, ..Options::default() };
+    let (mut items, mut refusals) = (Vec::new(), Vec::new());
+    for scope in [Scope::Modules, session.scope(None, None, args.all_namespaces)?] {
+        match session.ask(&Query { scope, view: View::Queues, options: options.clone() }).await {
+            Ok(document) => items.extend_from_slice(list(&document["items"])),
+            Err(report) if report.exit == Exit::Denied && refusals.is_empty() => refusals.push(report),
+            Err(report) => return Err(report),
+        }
+    }
+    for report in refusals {
+        output::tell(&format!("not all queues are shown: {}", printable(&report.message, false)));
+    }
+    print(&json!({"items": items}), args.format.output, !args.format.no_headers, table)
+}
+
+async fn show(session: &Session<'_>, mut query: Query, format: &Format, table: Table) -> Result<Exit, Report> {
+    query.options.show_secrets = format.show_secrets;
+    print(&session.ask(&query).await?, format.output, !format.no_headers, table)
+}
+
+fn print(document: &Value, output: Listing, headers: bool, table: Table) -> Result<Exit, Report> {
+    let text = match output {
+        Listing::Json => format!("{document:#}\n"),
+        Listing::Yaml => output::yaml(document)?,
+        Listing::Table | Listing::Wide => table(document, Style { wide: output == Listing::Wide, headers }),
+    };
+    if text.is_empty() {
+        output::tell("nothing found");
+    }
+    output::print(&text).map(|()| Exit::Ok)
+}
+
+/// The documents of `barbless runs`, or of `barbless logs`, from the leader.
+pub(crate) async fn records(
+    selection: &cli::Selection,
+    application: Option<&str>,
+    options: Options,
+    logs: bool,
+) -> Result<Vec<Value>, Report> {
+    let session = Session::open(&selection.connection).await;
+    let session = session.map_err(|report| {
+        report.hint("give a cluster with --kubeconfig, or the records of barbless dev with --data-dir")
+    })?;
+    let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces)?;
+    let is_one = options.run.is_some() && !logs;
+    let document = session.ask(&Query { scope, view: if logs { View::Logs } else { View::Runs }, options }).await?;
+    Ok(if is_one { vec![document] } else { list(&document["items"]).to_vec() })
+}
+
+/// `barbless render NAMESPACE/NAME`
+pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Report> {
+    let found = async {
+        let session = Session::open(&args.connection).await?;
+        let scope = session.one(name, None)?;
+        session.within(status::application(&session.cluster, &scope)).await?;
+        Ok((session, scope))
+    };
+    let (session, scope) = found.await.map_err(|report: Report| match args.connection.is_given() {
+        true => report,
+        // It may as well be a mistyped path.
+        false => Report::new("NoPackage", "there is no such file or folder")
+            .at(args.package.display().to_string())
+            .hint(format!("nor was an application of that name found: {}", report.message))
+            .exit(Exit::NotFound),
+    })?;
+    let options = Options { show_secrets: args.show_secrets, ..Options::default() };
+    let document = session.ask(&Query { scope, view: View::Render, options }).await?;
+    match args.output {
+        None | Some(Listing::Yaml) => output::print(&text::manifests(&document)?).map(|()| Exit::Ok),
+        Some(output) => print(&document, output, true, text::objects),
+    }
+}
+
+/// New values of annotations; nothing takes one off.
+type Annotations = BTreeMap<&'static str, Option<String>>;
+
+/// Only the leader knows the hooks. A skip must also work without it: the condition `RequestsAccepted` then tells.
+async fn confirm_hooks(args: &cli::Skip) -> Result<(), Report> {
+    let session = Session::open(&args.named.connection).await?;
+    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
+    for hook in args.hooks.iter().filter(|_| !args.undo) {
+        let options = Options { hook: Some(hook.clone()), tail: Some(0), ..Options::default() };
+        let query = Query { scope: scope.clone(), view: View::Logs, options };
+        match tokio::time::timeout(CONFIRMATION, session.ask(&query)).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(report)) if report.code == leader::NO_SUCH_HOOK => return Err(report),
+            _ => {
+                output::tell("the operator has not confirmed these names; barbless status will show unknown ones");
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn skips(args: &cli::Skip, requests: Requests) -> Annotations {
+    let undo_all = args.undo && args.hooks.is_empty() && !args.delete_hooks;
+    let mut hooks = BTreeSet::from_iter(requests.skip_hooks);
+    if args.undo {
+        hooks.retain(|hook| !undo_all && !args.hooks.contains(hook));
+    } else {
+        hooks.extend(args.hooks.iter().cloned());
+    }
+    let mut annotations = Annotations::new();
+    if undo_all || !args.hooks.is_empty() {
+        annotations.insert(SKIP_HOOKS, (!hooks.is_empty()).then(|| Vec::from_iter(hooks).join(",")));
+    }
+    if undo_all || args.delete_hooks {
+        annotations.insert(SKIP_DELETE_HOOKS, (!args.undo).then(|| "true".to_owned()));
+    }
+    annotations
+}
+
+async fn annotate(
+    named: &Named,
+    output: Listing,
+    change: impl Fn(Requests) -> Annotations + Sync,
+) -> Result<Exit, Report> {
+    let session = Session::open(&named.connection).await?;
+    let scope = session.one(&named.application, named.namespace.as_deref())?;
+    let id = status::identity(&scope, &session.within(status::application(&session.cluster, &scope)).await?)?;
+    let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
+    let annotations = written.await?.ok_or_else(|| not_found(&scope))?;
+    print(
+        &json!({"namespace": scope.namespace(), "name": id.name(), "annotations": annotations}),
+        output,
+        true,
+        text::annotated,
+    )
+}

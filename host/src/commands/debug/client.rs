@@ -1,0 +1,139 @@
+//! Finds the leader and asks it; decision 17 has the reasons.
+//!
+//! Whatever carries the bytes, credentials are sent only inside a TLS connection whose peer has a certificate of the CA
+//! that the API server has in the operator's namespace.
+
+use std::sync::Arc;
+
+use axum::body::{Body, to_bytes};
+use axum::http::{Request, Response, StatusCode, header};
+use barbless_cluster::TrustStore;
+use barbless_engine::report::{Exit, Report};
+use barbless_operator::inspect_api::errors::refusal;
+use barbless_operator::inspect_api::query::{ANSWER_BYTES, Query, decode_error};
+use barbless_operator::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
+use barbless_operator::shared::LEASE;
+use hyper_util::rt::TokioIo;
+use kube::client::ConfigExt as _;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName};
+use serde_json::Value;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tower::{BoxError, ServiceBuilder, ServiceExt as _};
+
+use super::session::Session;
+
+const OTHER_WAYS: &str = "is the operator running? If the API server cannot reach it, give --operator-address, for example that of a kubectl port-forward to the leader";
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+fn unreachable(error: &dyn std::error::Error) -> Report {
+    Report::of("OperatorUnreachable", error).hint(OTHER_WAYS)
+}
+
+fn no_operator(namespace: &str, message: &str) -> Report {
+    Report::new("OperatorNotFound", message)
+        .at(format!("namespace {namespace}"))
+        .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
+        .exit(Exit::NotFound)
+}
+
+pub(super) async fn ask(session: &Session<'_>, query: &Query) -> Result<Value, Report> {
+    let config = configuration(session).await?;
+    // Before the connection is made: a credential plugin may wait for the user.
+    let mut request = with_credentials(&config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
+    let tls = config.rustls_client_config().map_err(|error| Report::of("BadKubeconfig", &error))?;
+    if !tls.client_auth_cert_resolver.has_certs() {
+        // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
+        request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));
+    }
+    let name = ServerName::try_from(SERVER_NAME).expect("the constant is a host name");
+    let stream = TlsConnector::from(Arc::new(tls)).connect(name, dial(session).await?).await.map_err(|error| {
+        Report::of("OperatorNotVerified", &error)
+            .hint("no credentials were sent; check --operator-namespace and --operator-address")
+    })?;
+    let exchange = async {
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        tokio::spawn(connection);
+        let response = sender.send_request(request).await?;
+        Ok::<_, BoxError>((response.status(), to_bytes(Body::new(response.into_body()), ANSWER_BYTES).await?))
+    };
+    match exchange.await.map_err(|error| unreachable(&*error))? {
+        (StatusCode::OK, body) => serde_json::from_slice(&body).map_err(|error| Report::of("BadAnswer", &error)),
+        (status, body) => Err(decode_error(status, &body)),
+    }
+}
+
+/// The user's credentials with the operator's CA. Nothing else of the kubeconfig counts, least of all
+/// `insecure-skip-tls-verify`.
+async fn configuration(session: &Session<'_>) -> Result<kube::Config, Report> {
+    let namespace = &session.args.operator_namespace;
+    let bundle = TrustStore::new(session.cluster.clone(), namespace, None).bundle().await.map_err(refusal)?;
+    let bundle = bundle.ok_or_else(|| no_operator(namespace, "no operator has published its CA"))?;
+    let mut config = kube::Config::new(session.config.cluster_url.clone());
+    config.root_cert =
+        Some(CertificateDer::pem_slice_iter(bundle.as_bytes()).map_while(Result::ok).map(|it| it.to_vec()).collect());
+    match &session.args.operator_token_file {
+        Some(file) => {
+            let bytes =
+                barbless_engine::bundle::read_bounded(file.as_ref(), 64 * 1024).map_err(|report| report.at(file))?;
+            config.auth_info.token = Some(String::from_utf8_lossy(&bytes).trim().into());
+            config.auth_info.impersonate.clone_from(&session.args.as_user);
+            config.auth_info.impersonate_groups = Some(session.args.as_group.clone());
+        }
+        None => config.auth_info.clone_from(&session.config.auth_info),
+    }
+    // The operator has no use for it.
+    config.auth_info.password = None;
+    Ok(config)
+}
+
+/// The request as the client library would send it: with the token of a file or a plugin, and with impersonation.
+async fn with_credentials(config: &kube::Config, query: &Query) -> Result<Request<Body>, BoxError> {
+    let request = Request::get(query.uri()).header(header::HOST, SERVER_NAME).body(Body::empty())?;
+    let echo = ServiceBuilder::new()
+        .option_layer(config.auth_layer()?)
+        .layer(config.extra_headers_layer()?)
+        .service_fn(|request: Request<Body>| std::future::ready(Ok::<_, BoxError>(Response::new(request))));
+    Ok(echo.oneshot(request).await?.into_body())
+}
+
+async fn dial(session: &Session<'_>) -> Result<Box<dyn Stream>, Report> {
+    if let Some(address) = &session.args.operator_address {
+        return direct(address).await;
+    }
+    let namespace = &session.args.operator_namespace;
+    let leader = session.cluster.lease_holder(namespace, LEASE).await.map_err(refusal)?;
+    let leader = leader
+        .filter(|it| !it.identity.is_empty())
+        .ok_or_else(|| no_operator(namespace, "no operator holds the Lease"))?;
+    if let Some(address) = leader.annotations.get(ADDRESS_ANNOTATION).filter(|it| !it.is_empty()) {
+        return direct(address).await;
+    }
+    let port = leader.annotations.get(PORT_ANNOTATION).and_then(|port| port.parse().ok());
+    let port = port.ok_or_else(|| no_operator(namespace, "the leader has no HTTPS server"))?;
+    let response = session.cluster.upgrade_to_pod((namespace, &leader.identity, port), TUNNEL_PATH, TUNNEL_PROTOCOL);
+    let response = response.await.map_err(refusal)?;
+    let status = response.status();
+    if status == StatusCode::SWITCHING_PROTOCOLS {
+        return Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await.map_err(|error| unreachable(&error))?)));
+    }
+    // A leader that is no Pod most likely runs on this machine.
+    if let Ok(stream) = direct(&format!("localhost:{port}")).await {
+        return Ok(stream);
+    }
+    let body = to_bytes(Body::new(response.into_body()), ANSWER_BYTES).await.unwrap_or_default();
+    let hint = if status == StatusCode::FORBIDDEN {
+        "the way to the operator needs get on pods/proxy in its namespace"
+    } else {
+        OTHER_WAYS
+    };
+    Err(decode_error(status, &body).at(format!("Pod {namespace}/{}", leader.identity)).hint(hint))
+}
+
+async fn direct(address: &str) -> Result<Box<dyn Stream>, Report> {
+    Ok(Box::new(TcpStream::connect(address).await.map_err(|error| unreachable(&error).at(address))?))
+}

@@ -1,0 +1,146 @@
+//! `barbless dev` of a platform: a whole operator and a Kubernetes API in this process.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use barbless_cluster::Cluster;
+use barbless_domain::configuration::KIND;
+use barbless_domain::requirement::Platform;
+use barbless_engine::bundle::platform;
+use barbless_engine::process::interrupted;
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::setup;
+use barbless_operator::config::{self, Config};
+use barbless_operator::controller::Operator;
+use barbless_operator::shared::LEASE;
+use clap::{Args as _, FromArgMatches as _};
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::{Connection, Dev, Output};
+use crate::local_cluster;
+use crate::local_package::{MODULES_NAMESPACE, Script, build_hooks};
+use crate::local_platform::LocalPlatform;
+use crate::ui::Ui;
+use session::Session;
+
+mod session;
+mod summary;
+
+/// Of the operator: where the other commands look for it.
+const NAMESPACE: &str = Connection::OPERATOR_NAMESPACE;
+/// The folder beside `modules/` with packages for Applications.
+const PACKAGES: &str = "packages";
+const MANAGER: &str = "barbless-dev";
+
+/// Runs the command.
+pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
+    let begun = Instant::now();
+    let ui = Ui::new(args.output != Output::Table);
+    let script = script(args)?;
+    let scratch = tempfile::tempdir().map_err(|error| Report::of("FileUnwritable", &error))?;
+    let applications = args.package.join(PACKAGES).read_dir().into_iter().flatten().flatten().map(|it| it.path());
+    let folders: Vec<_> = platform::packages(&args.package)?.into_iter().chain(applications).collect();
+    let local = LocalPlatform::of_packages(
+        &args.package,
+        &folders,
+        args.platform.as_deref(),
+        crate::local_package::KUBERNETES_VERSION,
+    )?
+    .announce();
+    // What costs nothing is checked before hooks are built.
+    config(args, &local, scratch.path())?;
+    for folder in folders {
+        build_hooks(&folder, &ui)?;
+    }
+
+    let kubeconfig = args.kubeconfig.clone().unwrap_or_else(|| scratch.path().join("kubeconfig"));
+    let (devcluster, server) = super::serve(args, Some(&kubeconfig)).await?;
+    let client = local_cluster::client_of(&devcluster);
+    Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
+    let sandbox =
+        setup::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?;
+    let operator = Box::pin(Operator::start(client, sandbox, config(args, &local, scratch.path())?)).await?;
+    ui.heading(&format!("platform {}", args.package.display()));
+    ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
+    let mut session = Box::pin(Session::open(args, Arc::clone(operator.shared()), ui, &script)).await?;
+
+    let stop = CancellationToken::new();
+    let operating = async {
+        let _ended = stop.drop_guard_ref();
+        Box::pin(operator.run(stop.cancelled())).await
+    };
+    let living = async {
+        let _ended = stop.drop_guard_ref();
+        tokio::select! {
+            result = stop.run_until_cancelled(Box::pin(session.live(&script))) => result,
+            () = interrupted() => None,
+        }
+    };
+    let (operated, lived) = tokio::join!(operating, living);
+    let cut_short = || match args.once {
+        true => Err(Report::new("Interrupted", "stopped by the user").exit(Exit::Interrupted)),
+        false => Ok(barbless_domain::leftovers::Leftovers::default()),
+    };
+    let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
+    let exit = if args.once { summary::conclude(&session, &result, begun) } else { result.map(|_| Exit::Ok) };
+    drop(session);
+    server.shutdown().await;
+    devcluster.stop().await;
+    exit
+}
+
+fn script(args: &Dev) -> Result<Script, Report> {
+    let script = crate::local_package::script(&args.package, args.settings.as_deref())?;
+    if args.name.is_some() || args.grants.is_some() || !script.settings.is_empty() || !script.change.settings.is_empty()
+    {
+        return Err(Report::new(
+            "BadArguments",
+            "settings, --name and --grants are for one package, and this is a platform",
+        )
+        .hint("list ModuleConfigs among the objects of dev.yaml; try grants with barbless operator --config")
+        .exit(Exit::Usage));
+    }
+    Ok(script)
+}
+
+/// An operator with its defaults, whatever the environment says to others, that grants what is requested.
+fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Report> {
+    let file = scratch.join("configuration.yaml");
+    let grants = ["modules", "packages"].map(|key| json!({key: ["*"], "asRequested": true}));
+    let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
+    let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
+    let configuration = json!({"kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true});
+    std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
+    // The Lease outlasts the sleep of a laptop.
+    let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];
+    let command = config::Operator::augment_args(clap::Command::new("operator")).mut_args(|flag| flag.env(None));
+    let defaults = command.try_get_matches_from(words).and_then(|matches| config::Operator::from_arg_matches(&matches));
+    let defaults = defaults.map_err(|error| Report::of("InternalError", &error))?;
+    let operator = config::Operator {
+        modules: Some(args.package.clone()),
+        bundle: args.bundle.clone().unwrap_or(defaults.bundle),
+        edition: args.edition.clone(),
+        packages: Vec::from_iter(Some(args.package.join(PACKAGES)).filter(|it| it.is_dir())),
+        config: Some(file),
+        data_dir: args.data_dir.clone(),
+        listen: args.metrics_listen,
+        health: args.health.clone(),
+        ..defaults
+    };
+    Config::new(&operator, NAMESPACE)
+}
+
+async fn prepare(cluster: &Cluster, namespace: &str) -> Result<(), Report> {
+    cluster.establish_crds().await?;
+    for namespace in [NAMESPACE, MODULES_NAMESPACE, namespace] {
+        cluster.ensure_namespace(namespace).await?;
+    }
+    // A folder of data is open in one process at a time, so whoever holds the Lease there was killed.
+    let free = json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": LEASE}, "spec": {"holderIdentity": ""},
+    });
+    cluster.apply_object(MANAGER, NAMESPACE, &free).await?;
+    Ok(())
+}

@@ -1,0 +1,35 @@
+//! `barbless operator`
+
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::setup;
+use barbless_operator::config;
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
+
+/// Runs the command.
+///
+/// # Errors
+/// A report for the user.
+pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
+    allow_many_connections();
+    let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
+    let config = Config::new(args, client.default_namespace())?;
+    let sandbox =
+        setup::sandbox(config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?;
+    let mut interrupted = std::pin::pin!(barbless_engine::process::interrupted());
+    let operator = tokio::select! {
+        biased;
+        () = &mut interrupted => return Ok(Exit::Ok),
+        operator = Box::pin(Operator::start(client, sandbox, config)) => operator?,
+    };
+    Box::pin(operator.run(interrupted)).await.map(|()| Exit::Ok)
+}
+
+/// Each watch is a connection, and the usual soft limit of 1,024 files is reached with a few hundred applications.
+fn allow_many_connections() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::warn!(%error, "the limit of open files stays as it is");
+    }
+}

@@ -1,0 +1,181 @@
+//! `barbless package build`, `push` and `pull`. Each prints one line for a bundle: its name and its digest.
+
+use std::fs;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use barbless_domain::catalogue::repository::{Access, Credentials};
+use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
+use barbless_domain::event::Failure;
+use barbless_domain::package::{Package, PackageSource};
+use barbless_engine::bundle;
+use barbless_engine::report::{Exit, Report, failure_of};
+use barbless_operator::catalog::image::{DOCUMENT_BYTES, Image, Part, digest};
+use barbless_operator::catalog::layout::{Layout, read_file, unwritable};
+use barbless_operator::catalog::push::{self, Bundle};
+use barbless_operator::catalog::registry::{NOT_FOUND, Registry};
+use barbless_operator::catalog::scan;
+use barbless_template::{Files, Input, check_values};
+
+use crate::cli::package::{Command, Login, Pull, Push};
+use crate::{build, output};
+
+/// Runs the command.
+pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
+    let done = match command {
+        Command::Build(args) => {
+            let bundle = built(&args.package, args.include_sensitive_files).await?;
+            // The next build would pack this one.
+            let absolute = |path: &Path| std::path::absolute(path).unwrap_or_default();
+            if let Ok(inner) = absolute(&args.output).strip_prefix(absolute(&args.package))
+                && !inner.starts_with("target")
+                && (bundle.files.is_chart() || !inner.to_string_lossy().starts_with('.'))
+            {
+                return Err(usage("the output is inside the package").hint("write to target/, or beside the package"));
+            }
+            Layout(args.output.clone()).add(&bundle.id, &bundle.image)?;
+            tell("", &bundle)
+        }
+        Command::Push(args) => Box::pin(publish(args)).await,
+        Command::Pull(args) => Box::pin(pull(args)).await,
+    };
+    done.map(|()| Exit::Ok)
+        .map_err(|report| if report.code == NOT_FOUND { report.exit(Exit::NotFound) } else { report })
+}
+
+async fn publish(args: &Push) -> Result<(), Report> {
+    if let Some(channel) = args.channel.iter().find(|it| !scan::is_name(it)) {
+        return Err(usage(&format!("{channel:?} is no name of a channel")).hint("for example stable or early-access"));
+    }
+    let registry = connect(&args.registry, &args.login)?;
+    let send = async |bundle: Bundle| {
+        if VersionId::discovered(LOCAL, bundle.id.package(), &bundle.id.tag()).is_none() {
+            tracing::warn!(tag = bundle.id.tag(), "scans find only versions of the form vMAJOR.MINOR.PATCH");
+        }
+        push::push(&registry, &bundle, &args.channel, args.force).await?;
+        tell(&format!("{}/", registry.access.address()), &bundle)
+    };
+    let Some(layout) = Layout::at(&args.source) else {
+        return send(built(&args.source, args.include_sensitive_files).await?).await;
+    };
+    let mut bundles = layout.bundles()?;
+    if bundles.is_empty() {
+        return Err(Report::new(NOT_FOUND, "the layout has no entry named PACKAGE:vVERSION")
+            .at(args.source.display().to_string()));
+    }
+    // A channel ends at the highest version of each package.
+    bundles.sort();
+    for (id, digest) in bundles {
+        send(checked(Image::read(&layout, "", Part::Manifest(&digest)).await?.0, Some(&id)).await?).await?;
+    }
+    Ok(())
+}
+
+async fn pull(args: &Pull) -> Result<(), Report> {
+    let (named, pin) =
+        args.reference.split_once('@').map_or((args.reference.as_str(), None), |(named, pin)| (named, Some(pin)));
+    let parts = named.rsplit_once('/').and_then(|(address, last)| Some((address, last.split_once(':')?)));
+    let Some((address, (package, tag))) = parts.filter(|(_, (package, _))| scan::is_name(package)) else {
+        return Err(usage("the reference is not HOST/PATH/PACKAGE:VERSION")
+            .hint("for example registry.example.com/packages/shop:v1.2.3"));
+    };
+    let registry = connect(address, &args.login)?;
+    let id = match scan::is_name(tag) {
+        true => scan::channel(&registry, package, tag).await?,
+        false => VersionId::new(None, package, &tag.replace('_', "+"))?,
+    };
+    let (image, _) = Image::read(&registry, package, pin.map_or(Part::Tag(&id.tag()), Part::Manifest)).await?;
+    let bundle = checked(image, Some(&id)).await?;
+    if !args.unpack {
+        Layout(args.output.clone()).add(&id, &bundle.image)?;
+    } else if fs::read_dir(&args.output).is_ok_and(|mut entries| entries.next().is_some()) {
+        // A link in it could lead a file elsewhere.
+        return Err(usage("the folder is not empty")
+            .at(args.output.display().to_string())
+            .hint("unpack into a new folder"));
+    } else {
+        for (path, bytes) in bundle.files.iter() {
+            let path = args.output.join(path);
+            let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&path, bytes));
+            written.map_err(|error| unwritable(&path, &error))?;
+        }
+    }
+    tell("", &bundle)
+}
+
+/// The bundle of a folder, with hooks that are up to date.
+async fn built(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
+    if build::has_sources(folder) {
+        build::build_package(folder, &build::Options::default())
+            .map_err(|error| crate::local_package::build_report(&error))?;
+    }
+    let source = match bundle::chart::is_chart(folder) {
+        true => bundle::chart::read(folder)?,
+        false => bundle::without_ignored(&bundle::read(folder)?)?,
+    };
+    if source.is_chart() {
+        if !include_sensitive_files {
+            bundle::credentials::check(&source).map_err(|report| report.at(folder.display().to_string()))?;
+        }
+        warn_if_unusable(&source);
+    }
+    let bundle = checked(Image::of(&source)?, None).await;
+    bundle.map_err(|failure| Report::from(failure).at(folder.display().to_string()))
+}
+
+/// Catches a forgotten `helm dependency build`. Only a warning: other settings or another cluster may load the chart.
+fn warn_if_unusable(chart: &PackageSource) {
+    let files = Files(chart.iter().map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect());
+    let input = Input { skip_schema_validation: true, ..Input::first(&files, "release-name", "default") };
+    if let Err(error) = check_values(&input) {
+        tracing::warn!("the chart does not load with its default values: {error}");
+    }
+}
+
+/// Checks an image as a scan will.
+async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, Failure> {
+    let files = image.clone().unpack().await?;
+    expected.map_or(Ok(()), |id| metadata::confirm(id, &files))?;
+    let package = Package::load(files.clone()).map_err(|problems| failure_of(&problems))?;
+    for ignored in barbless_domain::deckhouse::ignored::conditions(&package) {
+        tracing::warn!("{}", ignored.message);
+    }
+    metadata::describe(&package, files.get(metadata::CHANGELOG))?;
+    Ok(Bundle {
+        id: VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?,
+        image,
+        files,
+    })
+}
+
+fn connect(address: &str, login: &Login) -> Result<Registry, Report> {
+    let access =
+        Access::to(address.trim_start_matches("oci://")).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
+    let ca = login.ca_file.as_ref().map(|path| read_file(path, DOCUMENT_BYTES)).transpose()?.unwrap_or_default();
+    let credentials = match (&login.username, docker_config()) {
+        (Some(user), _) => {
+            let password = std::io::read_to_string(std::io::stdin().take(DOCUMENT_BYTES));
+            let password = password.map_err(|error| usage(&format!("reading the password: {error}")))?;
+            Some(Credentials { user: user.clone(), password: password.trim_end_matches(['\r', '\n']).to_owned() })
+        }
+        (None, Some(path)) => Credentials::from_docker_config(&read_file(&path, DOCUMENT_BYTES)?, &access.host)
+            .map_err(|failure| Report::from(failure).at(path.display().to_string()))?,
+        (None, None) => None,
+    };
+    let ca = String::from_utf8_lossy(&ca).into_owned();
+    Ok(Registry::new(Access { plain_http: login.plain_http, ca, credentials, ..access })?)
+}
+
+fn docker_config() -> Option<PathBuf> {
+    let folder =
+        std::env::var_os("DOCKER_CONFIG").map(PathBuf::from).or_else(|| Some(std::env::home_dir()?.join(".docker")))?;
+    Some(folder.join("config.json")).filter(|path| path.is_file())
+}
+
+fn tell(prefix: &str, Bundle { id, image, .. }: &Bundle) -> Result<(), Report> {
+    output::print(&format!("{prefix}{}:{}@{}\n", id.package(), id.tag(), digest(&image.manifest)))
+}
+
+fn usage(message: &str) -> Report {
+    Report::new("BadArgument", message).exit(Exit::Usage)
+}

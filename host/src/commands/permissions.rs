@@ -1,0 +1,91 @@
+//! `barbless permissions`: what a package needs, as a block to paste.
+
+mod manifest;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use barbless_cluster::Cluster;
+use barbless_devcluster::{Config, DevCluster};
+use barbless_domain::grant::{Permission, needs};
+use barbless_domain::package::{Manifest, PackageType};
+use barbless_engine::progress::Notice;
+use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::permissions::{AutoGrant, Purpose};
+use barbless_engine::reconciler::survey::survey;
+use barbless_engine::reconciler::{Instance, Services};
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::{bundle, setup};
+use tokio::sync::broadcast::error::TryRecvError;
+
+use crate::cli::Permissions;
+use crate::local_platform::LocalPlatform;
+use crate::ui::Ui;
+use crate::{local_cluster, local_package, output};
+
+/// Not `default`: an object that a chart puts there by name must show as one in another namespace.
+const NAMESPACE: &str = "release-namespace";
+
+/// Runs the command.
+pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
+    let manifest = local_package::manifest(&args.package)?;
+    local_package::build_hooks(&args.package, &Ui::new(true))?;
+    let config = Config { controllers: false, ..Config::default() };
+    let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
+    let missing = Box::pin(missing(args, &manifest, Cluster::new(local_cluster::client_of(&devcluster)))).await;
+    devcluster.stop().await;
+    let missing = missing?;
+    let all = [manifest.permissions.as_slice(), &missing].concat();
+    output::print(&manifest::block(&all))?;
+    if needs::as_requested(&all, manifest.package_type == PackageType::Module) != all {
+        tracing::warn!(
+            "asRequested does not cover reading CRDs, or other namespaces of an application: put those lines into the operator's grant"
+        );
+    }
+    if args.write && !missing.is_empty() {
+        manifest::add(&args.package, &manifest.permissions, &missing)?;
+    }
+    Ok(Exit::Ok)
+}
+
+/// What the package needs beyond the permissions that it declares.
+async fn missing(args: &Permissions, manifest: &Manifest, cluster: Cluster) -> Result<Vec<Permission>, Report> {
+    let script = local_package::script(&args.package, args.settings.as_deref())?;
+    let default_namespace = (manifest.package_type == PackageType::Application).then_some(NAMESPACE);
+    let id =
+        local_package::identity_of(manifest, args.namespace.as_deref().or(default_namespace), args.name.as_deref())?;
+    local_package::prepare_cluster(&cluster, &id, &script).await?;
+    let local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), local_package::KUBERNETES_VERSION)?;
+    let (_platform, facts) = tokio::sync::watch::channel(local.announce());
+    let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "permissions", facts);
+    let mut notices = services.notices.subscribe();
+    let (mut missing, mut warnings) = (Vec::new(), BTreeSet::new());
+    for settings in script.all_settings() {
+        for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
+            let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), Grants::AsAsked);
+            instance.auto_grant = Some(AutoGrant::new(purpose));
+            let version = manifest.version.to_string();
+            let (granted, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
+            missing.extend(granted);
+            match result {
+                // Many charts refuse an upgrade when `lookup` finds no Secret of an earlier install.
+                Err(failure) if purpose == Purpose::SurveyUpgrade => {
+                    let reason = failure.reason;
+                    warnings.insert(format!("objects that only an upgrade creates are not included: on an empty cluster an upgrade fails with {reason}"));
+                }
+                result => result?,
+            }
+        }
+    }
+    loop {
+        match notices.try_recv() {
+            Ok((_, Notice::Progress { text })) => warnings.extend(text.strip_prefix("warning: ").map(str::to_owned)),
+            Ok(_) | Err(TryRecvError::Lagged(_)) => {}
+            Err(_) => break,
+        }
+    }
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok(needs::consolidate(&missing))
+}

@@ -1,0 +1,307 @@
+//! `barbless runs` and `barbless logs`: what has run, from the records of a data folder or of the operator.
+//!
+//! Guests, packages and the cluster have a say in nearly every text, so control characters are escaped; what is secret is
+//! masked unless it is asked for.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use barbless_domain::run::RunRecord;
+use barbless_engine::format::{self, list, text_of};
+use barbless_engine::process;
+use barbless_engine::report::{Exit, Report, printable};
+use barbless_engine::run_store::{Archive, RunsError};
+use barbless_operator::inspect_api::query::Options;
+use barbless_operator::inspect_api::runs::{is_selected, keep_tail, log_entries, run_document, some_of};
+use serde_json::{Value, json};
+
+use crate::cli::{Listing, Logs, Runs, Selection};
+use crate::commands::debug;
+use crate::output::{self, plain_table, tell};
+
+/// Which records are wanted.
+struct Wanted<'a> {
+    namespace: Option<&'a str>,
+    application: Option<&'a str>,
+}
+
+impl Wanted<'_> {
+    /// An application that was named has records, whatever else is wanted of them.
+    fn is_there(&self, records: &[RunRecord]) -> Result<(), Report> {
+        let Some(application) = self.application else { return Ok(()) };
+        if records.iter().any(|record| self.has(record)) {
+            return Ok(());
+        }
+        let names: BTreeSet<&str> = records.iter().map(|record| record.application.as_str()).collect();
+        let hint = match names.is_empty() {
+            true => "no run is kept yet".to_owned(),
+            false => format!("there are runs of {}", some_of(names)),
+        };
+        Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'"))
+            .hint(hint)
+            .exit(Exit::NotFound))
+    }
+
+    fn has(&self, record: &RunRecord) -> bool {
+        let (namespace, name) = record.application.split_once('.').unwrap_or(("", &record.application));
+        if let Some((format::MODULE, wanted)) = self.application.and_then(|wanted| wanted.split_once('/')) {
+            return namespace.is_empty() && (wanted.is_empty() || wanted == name);
+        }
+        self.namespace.is_none_or(|wanted| wanted == namespace)
+            && self.application.is_none_or(|wanted| wanted.replace('/', ".") == record.application || wanted == name)
+    }
+}
+
+/// The number of a run, if that is what was typed: names of applications never are whole numbers in our words, because
+/// the number is what the other commands take.
+fn number(what: Option<&str>) -> Option<u64> {
+    what.and_then(|what| what.parse().ok())
+}
+
+/// Opens the records of a data folder.
+///
+/// # Errors
+/// A report that says what to do.
+pub(crate) fn open(data_dir: &Path) -> Result<Archive, Report> {
+    Archive::open(data_dir).map_err(|error| report(&error))
+}
+
+/// An error of the records, for the user.
+pub(crate) fn report(error: &RunsError) -> Report {
+    match error {
+        RunsError::Missing { .. } => Report::of("RunsNotFound", error)
+            .hint("give the folder that barbless dev keeps its records in: barbless dev PACKAGE --data-dir DIR")
+            .exit(Exit::NotFound),
+        RunsError::Damaged { .. } => Report::of("RunsDamaged", error)
+            .hint("barbless dev puts a damaged file aside and begins a new one; copies of it may still be read"),
+        RunsError::Open { .. } => Report::of("DataDirUnusable", error)
+            .hint("may this user read the folder, and is no other program than barbless using the file?"),
+        _ => Report::of("DataDirUnusable", error),
+    }
+}
+
+/// A run by its number.
+///
+/// # Errors
+/// If it is not kept, or the records cannot be read.
+pub(crate) fn find(archive: &Archive, run: u64) -> Result<RunRecord, Report> {
+    let records = archive.records().map_err(|error| report(&error))?;
+    let range = match (records.first(), records.last()) {
+        (Some(first), Some(last)) => format!("the records that are kept are those of runs {} to {}", first.id, last.id),
+        _ => "no run is kept yet".to_owned(),
+    };
+    records.into_iter().find(|record| record.id == run).ok_or_else(|| {
+        Report::new("RunNotFound", format!("there is no record of run {run}"))
+            .hint(format!("{range}; barbless runs lists them"))
+            .exit(Exit::NotFound)
+    })
+}
+
+/// `barbless runs`
+///
+/// # Errors
+/// A report for the user.
+pub(crate) fn runs(args: &Runs) -> Result<Exit, Report> {
+    let (application, options) = selected(args.what.as_deref(), &args.selection);
+    let options = Options { show_secrets: args.show_secrets, failed: args.failed, ..options };
+    let is_one = options.run.is_some();
+    let mut rows = documents(&args.selection, application, options, false)?;
+    let document = if is_one { rows.pop().unwrap_or_default() } else { json!({ "items": rows }) };
+    match args.output {
+        Listing::Json => print_json(&document)?,
+        Listing::Yaml => output::print(&output::yaml(&document)?)?,
+        _ if is_one => output::print(&description(&document))?,
+        _ if rows.is_empty() => tell("no runs found"),
+        output => output::print(&table(&rows, output == Listing::Wide, !args.no_headers))?,
+    }
+    Ok(Exit::Ok)
+}
+
+/// The application that was named, and which of its runs.
+fn selected<'a>(what: Option<&'a str>, selection: &Selection) -> (Option<&'a str>, Options) {
+    let options = Options { run: number(what).or(selection.run), hook: selection.hook.clone(), ..Options::default() };
+    (what.filter(|_| number(what).is_none()), options)
+}
+
+/// One document for each run, or for each log line; the operator makes the same of its records.
+fn documents(
+    selection: &Selection,
+    application: Option<&str>,
+    options: Options,
+    logs: bool,
+) -> Result<Vec<Value>, Report> {
+    let Some(data_dir) = selection.data_dir.as_ref().filter(|_| !selection.connection.is_given()) else {
+        return process::runtime()?.block_on(debug::records(selection, application, options, logs));
+    };
+    let archive = open(data_dir)?;
+    let records = match options.run {
+        Some(run) => vec![find(&archive, run)?],
+        None => {
+            let wanted = Wanted { namespace: selection.namespace.as_deref(), application };
+            let mut records = archive.records().map_err(|error| report(&error))?;
+            wanted.is_there(&records)?;
+            // Records cannot tell a hook that is not there from one that has not run.
+            let hooks: BTreeSet<&str> = records.iter().filter(|it| wanted.has(it)).map(|it| it.hook.as_str()).collect();
+            if let Some(hook) = options.hook.as_deref().filter(|hook| !hooks.contains(hook)) {
+                tell(&printable(&format!("no hook '{hook}' has run; those that have: {}", some_of(hooks)), false));
+            }
+            records.retain(|record| wanted.has(record) && is_selected(record, &options));
+            records
+        }
+    };
+    let mut documents = Vec::new();
+    for record in &records {
+        if logs {
+            documents.extend(log_entries(record, options.show_secrets));
+        } else {
+            let has_input = archive.has_input(record).map_err(|error| report(&error))?;
+            documents.push(run_document(record, Some(has_input), &options));
+        }
+    }
+    keep_tail(&mut documents, options.tail);
+    Ok(documents)
+}
+
+fn print_json(document: &Value) -> Result<(), Report> {
+    output::print(&format!("{document:#}\n"))
+}
+
+fn table(rows: &[Value], wide: bool, headers: bool) -> String {
+    let mut table = plain_table();
+    if headers {
+        let mut names = vec!["RUN", "STARTED", "APPLICATION", "HOOK", "TRIGGER", "RESULT", "DURATION"];
+        if wide {
+            names.extend(["ATTEMPT", "OPERATIONS", "VALUES", "CPU", "MEMORY", "REPLAY", "COMPONENT"]);
+        }
+        table.set_header(names);
+    }
+    for row in rows {
+        let usage = &row["usage"];
+        let mut cells =
+            Vec::from(["run", "started", "application", "hook", "binding", "result"].map(|it| word(&row[it])));
+        cells.push(milliseconds(&usage["wallUs"]));
+        if wide {
+            cells.extend(["attempt", "operations", "valuesChanges"].map(|it| word(&row[it])));
+            cells.extend([
+                milliseconds(&usage["cpuUs"]),
+                kibibytes(&usage["memoryBytes"]),
+                row["replayable"].as_bool().map_or("-", |yes| if yes { "yes" } else { "no" }).to_owned(),
+                text_of(&row["component"]).chars().take(19).collect(),
+            ]);
+        }
+        table.add_row(cells.iter().map(|cell| printable(cell, false)));
+    }
+    lines(&table)
+}
+
+/// A table without the spaces around its lines.
+fn lines(table: &comfy_table::Table) -> String {
+    table.to_string().lines().map(|line| format!("{}\n", line.trim())).collect()
+}
+
+fn milliseconds(us: &Value) -> String {
+    let us = us.as_u64().unwrap_or_default();
+    format!("{}.{:03} ms", us / 1000, us % 1000)
+}
+
+fn kibibytes(bytes: &Value) -> String {
+    format!("{} KiB", bytes.as_u64().unwrap_or_default() / 1024)
+}
+
+/// A text without its quotes, or a number.
+fn word(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn description(run: &Value) -> String {
+    let mut text = String::new();
+    let mut line = |name: &str, value: &str| {
+        text.push_str(&printable(format!("{name:<14}{value}").trim_end(), false));
+        text.push('\n');
+    };
+    let field = |name: &str| word(&run[name]);
+    let (instance, usage) = (&run["instance"], &run["usage"]);
+    line("run", &field("run"));
+    line("application", &field("application"));
+    line("package", &format!("{} {}", word(&instance["packageName"]), word(&instance["packageVersion"])));
+    line("hook", &field("hook"));
+    let changes = run["trigger"]["events"].as_array().map(|it| format!(" ({} changes)", it.len())).unwrap_or_default();
+    line("trigger", &format!("{}{changes}, attempt {}", field("binding"), field("attempt")));
+    line("started", &field("started"));
+    let message = run["message"].as_str().map(|message| format!(": {message}")).unwrap_or_default();
+    line("result", &format!("{}{message}", field("result")));
+    if let Some(hint) = run["hint"].as_str() {
+        line("help", hint);
+    }
+    for frame in list(&run["backtrace"]) {
+        line("", text_of(frame));
+    }
+    line("took", &format!("{}, {} of CPU time", milliseconds(&usage["wallUs"]), milliseconds(&usage["cpuUs"])));
+    line("memory", &format!("{}, {} host calls", kibibytes(&usage["memoryBytes"]), usage["hostCalls"]));
+    line("component", &field("component"));
+    let replay = match run["replayable"].as_bool() {
+        Some(true) => " (kept: barbless replay can run it again)",
+        Some(false) => " (not kept: too large, or made room)",
+        None => "",
+    };
+    line("input", &format!("{}{replay}", field("inputDigest")));
+    for (binding, snapshot) in run["snapshots"].as_object().into_iter().flatten() {
+        let what = match snapshot["notSynchronised"].as_str() {
+            None => format!("{} objects, {} bytes", snapshot["objects"], snapshot["bytes"]),
+            Some(why) => format!("not synchronised: {why}"),
+        };
+        line("snapshot", &format!("{binding}: {what}"));
+    }
+    for operation in list(&run["operations"]) {
+        line("operation", text_of(&operation["summary"]));
+    }
+    for change in list(&run["values"]) {
+        // The value is in -o yaml, masked unless it is asked for.
+        let verb = if change["set"].is_string() { "set" } else { "remove" };
+        line("values", &format!("{verb} {}", text_of(&change[verb])));
+    }
+    for one in list(&run["metrics"]) {
+        line("metric", &format!("{} = {}", text_of(&one["name"]), one["value"]));
+    }
+    for one in list(&run["log"]) {
+        line("log", text_of(one));
+    }
+    text
+}
+
+/// `barbless logs`
+///
+/// # Errors
+/// A report for the user.
+pub(crate) fn logs(args: &Logs) -> Result<Exit, Report> {
+    let (application, options) = selected(args.what.as_deref(), &args.selection);
+    let options = Options { show_secrets: args.show_secrets, tail: args.tail, ..options };
+    let entries = documents(&args.selection, application, options, true)?;
+    let mut text = String::new();
+    for entry in &entries {
+        match args.output {
+            Listing::Json => text.push_str(&format!("{entry}\n")),
+            Listing::Yaml => text.push_str(&format!("---\n{}", output::yaml(entry)?)),
+            Listing::Table | Listing::Wide => {
+                text.push_str(&log_line(entry, args.output == Listing::Wide));
+                text.push('\n');
+            }
+        }
+    }
+    output::print(&text)?;
+    Ok(Exit::Ok)
+}
+
+/// `12 feeds info: the list of feeds changed count=2`, with the time and the application first if there is room.
+fn log_line(entry: &Value, wide: bool) -> String {
+    let part = |name: &str| entry[name].as_str().unwrap_or_default();
+    let mut line = String::new();
+    if wide {
+        line.push_str(&format!("{} {} ", part("started"), part("application")));
+    }
+    line.push_str(&format!("{} {} {}: {}", entry["run"], part("hook"), part("level"), part("message")));
+    for (name, value) in entry["fields"].as_object().into_iter().flatten() {
+        line.push_str(&format!(" {name}={}", value.as_str().unwrap_or_default()));
+    }
+    printable(&line, false)
+}

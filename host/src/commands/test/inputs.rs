@@ -1,0 +1,308 @@
+//! From a case to what goes into the run: settings and values as the schema has them, objects as filters project them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_domain::hook::{
+    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, Trigger,
+};
+use barbless_domain::identity::Gvk;
+use barbless_domain::package::document::{Document, join};
+use barbless_domain::package::{Problem, nearest};
+use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
+use barbless_domain::values::Values;
+use barbless_engine::reconciler::test_runner::HookTestRunner;
+use serde_json::Value;
+
+use super::case::{Case, Given};
+
+#[cfg(test)]
+mod tests;
+
+/// In whose name the values of a case are set.
+const EARLIER_HOOKS: &str = "earlier hooks";
+
+/// What a case gives to a run.
+pub(super) struct Prepared {
+    pub(super) input: Arc<RunInput>,
+    pub(super) values: Values,
+}
+
+/// Works out the input of a case.
+///
+/// # Errors
+/// Everything in the case that does not fit the package.
+pub(super) async fn prepare(
+    case: &Case,
+    document: &Document,
+    trial: &HookTestRunner,
+) -> Result<Prepared, Vec<Problem>> {
+    let at = |key: &str| join(&case.pointer, key);
+    let names: Vec<&str> = trial.hooks().map(|hook| hook.name.as_str()).collect();
+    let Some(hook) = trial.hooks().find(|hook| hook.name == case.hook) else {
+        let problem = document.problem("UnknownHook", &at("hook"), format!("the package has no hook '{}'", case.hook));
+        let hint = like(&case.hook, &names, "the hooks are");
+        return Err(vec![Problem { hint: Some(hint), ..problem }]);
+    };
+    let mut problems = Vec::new();
+    let trigger = case.trigger.clone().unwrap_or_else(|| first_trigger(hook));
+    if let Some((message, hint)) = unfit_trigger(hook, &trigger) {
+        let problem = document.problem("BadTrigger", &at("trigger"), message);
+        problems.push(Problem { hint: Some(hint), ..problem });
+    }
+    let values = match values_of(case, trial) {
+        Ok(values) => Some(values),
+        Err((key, found)) => {
+            problems.extend(found.into_iter().map(|found| Problem {
+                hint: found.hint.clone(),
+                ..document.problem(&found.reason, &at(key), found.to_string())
+            }));
+            None
+        }
+    };
+    let snapshots = snapshots_of(case, document, trial, hook, &mut problems).await;
+    let Some(values) = values.filter(|_| problems.is_empty()) else { return Err(problems) };
+    let computed = values.computed();
+    let input = RunInput {
+        hook: case.hook.clone(),
+        trigger,
+        attempt: case.attempt,
+        dry_run: false,
+        instance: trial.instance(),
+        values: Arc::clone(&computed.values),
+        settings: Arc::clone(&computed.settings),
+        snapshots,
+        now_unix_ms: case.now_unix_ms,
+        seed: case.seed,
+    };
+    Ok(Prepared { input: Arc::new(input), values })
+}
+
+fn like(word: &str, known: &[&str], all: &str) -> String {
+    match nearest(word, known) {
+        Some(nearest) => format!("did you mean '{nearest}'?"),
+        None if known.is_empty() => "there are none".to_owned(),
+        None => format!("{all}: {}", known.join(", ")),
+    }
+}
+
+fn values_of(case: &Case, trial: &HookTestRunner) -> Result<Values, (&'static str, Vec<Problem>)> {
+    let mut base = trial.values(case.settings.clone()).map_err(|problems| ("settings", problems))?;
+    if let Some(global) = case.values.get(barbless_domain::values::GLOBAL).filter(|_| trial.instance().is_module) {
+        base = base.with_global(global.clone());
+    }
+    let mut changes = Vec::new();
+    changes_to(&base.computed().values, &case.values, String::new(), &mut changes);
+    base.apply_changes(EARLIER_HOOKS, &changes).map_err(|problems| ("values", problems))
+}
+
+/// What hooks must have set so that the values have all of this.
+fn changes_to(values: &Value, wanted: &Value, pointer: String, changes: &mut Vec<ValuesChange>) {
+    match (values, wanted) {
+        (Value::Object(members), Value::Object(wanted)) => {
+            for (key, wanted) in wanted {
+                let pointer = join(&pointer, key);
+                match members.get(key) {
+                    Some(member) => changes_to(member, wanted, pointer, changes),
+                    None => changes.push(ValuesChange { pointer, value: Some(wanted.clone()) }),
+                }
+            }
+        }
+        (values, wanted) if values == wanted => {}
+        (_, wanted) => changes.push(ValuesChange { pointer, value: Some(wanted.clone()) }),
+    }
+}
+
+/// Why a hook runs if nobody says it: for its first binding.
+fn first_trigger(hook: &HookDeclaration) -> Trigger {
+    match hook.bindings.first() {
+        Some(Binding::Lifecycle { stage, .. }) => Trigger::Lifecycle(*stage),
+        Some(Binding::Schedule(schedule)) => Trigger::Schedule(schedule.name.clone()),
+        // A request cannot be made up.
+        Some(Binding::Kubernetes(_) | Binding::Validating(_) | Binding::Mutating(_) | Binding::Conversion(_))
+        | None => Trigger::Synchronization(hook.kubernetes().map(|binding| binding.name.clone()).collect()),
+    }
+}
+
+/// What is wrong with a trigger, and what to do.
+fn unfit_trigger(hook: &HookDeclaration, trigger: &Trigger) -> Option<(String, String)> {
+    let kubernetes: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
+    let unknown = |name: &str| {
+        let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
+        (message, like(name, &kubernetes, "its kubernetes bindings are"))
+    };
+    match trigger {
+        Trigger::Lifecycle(stage) => hook.order_at(*stage).is_none().then(|| {
+            let message = format!("hook '{}' is not bound to {}", hook.name, stage.as_str());
+            (message, "leave the trigger out to take the first binding of the hook".to_owned())
+        }),
+        Trigger::Schedule(name) => {
+            let schedules: Vec<&str> = hook.schedules().map(|schedule| schedule.name.as_str()).collect();
+            (!schedules.contains(&name.as_str())).then(|| {
+                let message = format!("hook '{}' has no schedule '{name}'", hook.name);
+                (message, like(name, &schedules, "its schedules are"))
+            })
+        }
+        Trigger::Review(review) => {
+            let webhooks = hook.bindings.iter().filter_map(Binding::webhook);
+            let names: Vec<&str> = webhooks.filter(|(kind, _)| *kind == review.kind).map(|(_, name)| name).collect();
+            (!names.contains(&review.binding.as_str())).then(|| {
+                let message =
+                    format!("hook '{}' has no {} binding '{}'", hook.name, review.kind.as_str(), review.binding);
+                (message, like(&review.binding, &names, "those that it has are"))
+            })
+        }
+        Trigger::Synchronization(names) => {
+            names.iter().find(|name| !kubernetes.contains(&name.as_str())).map(|name| unknown(name))
+        }
+        Trigger::Events(changes) => {
+            changes.iter().find(|change| !kubernetes.contains(&change.binding.as_str())).map(|it| unknown(&it.binding))
+        }
+    }
+}
+
+/// The snapshots of all bindings; one that the case does not mention selects nothing.
+async fn snapshots_of(
+    case: &Case,
+    document: &Document,
+    trial: &HookTestRunner,
+    hook: &HookDeclaration,
+    problems: &mut Vec<Problem>,
+) -> BTreeMap<String, SnapshotState> {
+    let pointer = join(&case.pointer, "snapshots");
+    let known: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
+    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str())) {
+        let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
+        let problem = document.problem("UnknownBinding", &join(&pointer, name), message);
+        problems.push(Problem { hint: Some(like(name, &known, "its kubernetes bindings are")), ..problem });
+    }
+    let mut snapshots = BTreeMap::new();
+    for binding in hook.kubernetes() {
+        let pointer = join(&pointer, &binding.name);
+        let items = match case.snapshots.get(&binding.name) {
+            None => Vec::new(),
+            Some(Given::NotSynchronised(reason)) => {
+                snapshots.insert(binding.name.clone(), SnapshotState::NotSynchronised(reason.clone()));
+                continue;
+            }
+            Some(Given::Projections(items)) => items.clone(),
+            Some(Given::Objects(objects)) => {
+                projected(objects, &pointer, document, trial, hook, binding, problems).await
+            }
+        };
+        // Ordered as in a snapshot of the cluster.
+        let items: BTreeMap<(String, String), Arc<SnapshotItem>> =
+            items.into_iter().map(|item| ((item.namespace.clone(), item.name.clone()), Arc::new(item))).collect();
+        let snapshot = Snapshot::new(items.into_values().collect());
+        snapshots.insert(binding.name.clone(), SnapshotState::Ready(Arc::new(snapshot)));
+    }
+    snapshots
+}
+
+async fn projected(
+    objects: &[Value],
+    pointer: &str,
+    document: &Document,
+    trial: &HookTestRunner,
+    hook: &HookDeclaration,
+    binding: &KubernetesBinding,
+    problems: &mut Vec<Problem>,
+) -> Vec<SnapshotItem> {
+    let namespaced = match Gvk::parse(&binding.api_version, &binding.kind) {
+        Ok(gvk) => trial.is_namespaced(&gvk).await,
+        Err(_) => true,
+    };
+    let instance = trial.instance();
+    let namespace = binding.namespace_names.first().unwrap_or(&instance.namespace);
+    let only = (namespaced && !instance.is_module).then_some(namespace.as_str());
+    let mut items = Vec::new();
+    for (index, object) in objects.iter().enumerate() {
+        let at = format!("{pointer}/objects/{index}");
+        let mut object = object.clone();
+        if namespaced && let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.entry("namespace").or_insert_with(|| Value::String(namespace.clone()));
+        }
+        if let Some(why) = unselected(binding, &object, only) {
+            let message = format!("binding '{}' does not select this object: {why}", binding.name);
+            let hint =
+                "make the object one that the binding selects, or leave it out: the hook would not see it".to_owned();
+            problems.push(Problem { hint: Some(hint), ..document.problem("NotSelected", &at, message) });
+            continue;
+        }
+        match trial.project(&hook.name, binding, &object).await {
+            Ok(one) => items.push(SnapshotItem::new(one.namespace, one.name, one.projection, one.object)),
+            Err(why) => {
+                let message = format!("the filter of binding '{}' fails: {why}", binding.name);
+                let hint =
+                    "in real life the snapshot would not be there: give the reason as notSynchronised".to_owned();
+                problems.push(Problem { hint: Some(hint), ..document.problem("FilterFailed", &at, message) });
+            }
+        }
+    }
+    items
+}
+
+/// Why a binding does not select an object.
+fn unselected(binding: &KubernetesBinding, object: &Value, namespace: Option<&str>) -> Option<String> {
+    let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    let (api_version, kind, name) = (text("/apiVersion"), text("/kind"), text("/metadata/name"));
+    if (api_version, kind) != (binding.api_version.as_str(), binding.kind.as_str()) {
+        return Some(format!("it is a {api_version} {kind}, not a {} {}", binding.api_version, binding.kind));
+    }
+    if name.is_empty() {
+        return Some("it has no metadata.name".to_owned());
+    }
+    if let Some(namespace) = namespace
+        && text("/metadata/namespace") != namespace
+    {
+        return Some(format!("its namespace is '{}', not '{namespace}'", text("/metadata/namespace")));
+    }
+    // A case has no Namespace objects: their labels count as matching.
+    let (found, named) = (text("/metadata/namespace"), &binding.namespace_names);
+    if !found.is_empty() && !named.is_empty() && !named.iter().any(|wanted| wanted == found) {
+        return Some(format!("its namespace is '{found}', not one of: {}", named.join(", ")));
+    }
+    if !binding.name_selector.is_empty() && !binding.name_selector.iter().any(|wanted| wanted == name) {
+        return Some(format!("its name is '{name}', not one of: {}", binding.name_selector.join(", ")));
+    }
+    let label =
+        |key: &str| object.pointer("/metadata/labels").and_then(|labels| labels.get(key)).and_then(Value::as_str);
+    unlabelled(binding.label_selector.as_ref(), label).or_else(|| {
+        let unmet = binding.field_selector.iter().find(|field| !field_holds(field, object))?;
+        let FieldRequirement { field, equals, value } = unmet;
+        Some(format!("{field} must {}be '{value}'", if *equals { "" } else { "not " }))
+    })
+}
+
+fn unlabelled<'o>(selector: Option<&LabelSelector>, label: impl Fn(&str) -> Option<&'o str>) -> Option<String> {
+    let selector = selector?;
+    for (key, value) in &selector.match_labels {
+        if label(key) != Some(value) {
+            return Some(format!("its label {key} is not '{value}'"));
+        }
+    }
+    for one in &selector.match_expressions {
+        let found = label(&one.key);
+        let is_one_of = found.is_some_and(|found| one.values.iter().any(|value| value == found));
+        let (holds, words) = match one.operator {
+            LabelOperator::In => (is_one_of, "must be one of the values"),
+            LabelOperator::NotIn => (!is_one_of, "must be none of the values"),
+            LabelOperator::Exists => (found.is_some(), "must be there"),
+            LabelOperator::DoesNotExist => (found.is_none(), "must be absent"),
+        };
+        if !holds {
+            return Some(format!("its label {} {words}", one.key));
+        }
+    }
+    None
+}
+
+fn field_holds(requirement: &FieldRequirement, object: &Value) -> bool {
+    let node = requirement.field.split('.').try_fold(object, |node, segment| node.get(segment));
+    let found = match node {
+        Some(Value::String(text)) => text.clone(),
+        Some(Value::Null) | None => String::new(),
+        Some(other) => other.to_string(),
+    };
+    (found == requirement.value) == requirement.equals
+}

@@ -1,0 +1,84 @@
+//! Starts the development cluster in this process.
+
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use barbless_devcluster::{Config, DataTrouble, DevCluster, Error};
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::setup::client_by;
+
+/// Starts a development cluster that is kept in the folder `cluster` of a data folder, if one is given.
+///
+/// # Errors
+/// A report for the user.
+pub(crate) async fn start(data_dir: Option<&Path>, controllers: bool) -> Result<DevCluster, Report> {
+    start_with(data_dir, controllers, false).await
+}
+
+pub(crate) async fn start_with(data_dir: Option<&Path>, controllers: bool, rbac: bool) -> Result<DevCluster, Report> {
+    let config = Config { data_dir: data_dir.map(|dir| dir.join("cluster")), controllers, rbac, ..Config::default() };
+    DevCluster::start(config).await.map_err(|error| unusable(data_dir, &error))
+}
+
+/// Why there is no cluster. To remove a folder is advice for one that is damaged only.
+fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
+    let failed = |code| Report::of(code, error);
+    let report = match error.data_trouble() {
+        Some(DataTrouble::InUse) => Report::new("DataDirInUse", "another process has the development cluster open")
+            .hint("end the other barbless dev first, or give another --data-dir"),
+        Some(DataTrouble::Denied) => {
+            failed("DataDirUnusable").hint("let this user write to the folder, or give another --data-dir")
+        }
+        Some(DataTrouble::Damaged) => failed("DevClusterFailed")
+            .hint("the data of the folder may be damaged: remove the folder, or give another --data-dir"),
+        Some(DataTrouble::Other) => {
+            failed("DataDirUnusable").hint("is there room on the disk, and is the folder on it?")
+        }
+        None => failed("DevClusterFailed"),
+    };
+    match data_dir {
+        Some(dir) => report.at(dir.display().to_string()),
+        None => report,
+    }
+}
+
+/// Writes the kubeconfig of a development cluster.
+pub(crate) fn write_kubeconfig(path: &Path, text: &str) -> Result<(), Report> {
+    may_replace(path)?;
+    write_private(path, text)
+}
+
+/// Refuses a file with anything but the kubeconfig of an earlier development cluster: other commands read the file of this flag.
+fn may_replace(path: &Path) -> Result<(), Report> {
+    let is_ours = |it: kube::config::Kubeconfig| {
+        let names = it.clusters.iter().map(|it| &it.name).chain(it.auth_infos.iter().map(|it| &it.name));
+        names.eq(["devcluster"; 2])
+    };
+    let has_content = path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
+    if has_content && !kube::config::Kubeconfig::read_from(path).is_ok_and(is_ours) {
+        return Err(Report::new("KubeconfigNotWritten", "the file has other contents, which would be lost")
+            .at(path.display().to_string())
+            .hint("give --kubeconfig a new file")
+            .exit(Exit::Usage));
+    }
+    Ok(())
+}
+
+/// Writes a file that others may not read: clients warn of a kubeconfig that they may.
+fn write_private(path: &Path, text: &str) -> Result<(), Report> {
+    let mut options = std::fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    options
+        .open(path)
+        .and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes()))
+        .map_err(|error| Report::new("KubeconfigNotWritten", error.to_string()).at(path.display().to_string()))
+}
+
+/// A client of the API in this process.
+#[must_use]
+pub fn client_of(devcluster: &DevCluster) -> kube::Client {
+    client_by(devcluster.router(), "default")
+}
+
+#[cfg(test)]
+mod tests;

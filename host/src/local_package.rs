@@ -1,0 +1,231 @@
+//! A package in a local folder, as `dev`, `plan`, `render`, `test` and `permissions` load it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use barbless_cluster::Cluster;
+use barbless_domain::grant::{Grant, Interface, Permission};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::{Manifest, PackageType};
+use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::permissions::{AutoGrant, Purpose};
+use barbless_engine::report::{self, Exit, Report};
+use barbless_engine::{bundle, files};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use crate::build;
+use crate::ui::Ui;
+
+/// Version of Kubernetes that the API in this process is like.
+pub(crate) const KUBERNETES_VERSION: &str = "v1.37.0";
+
+/// `dev.yaml` beside `package.yaml`: what a user of the package would do. Not part of the bundle.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Script {
+    /// Settings of the application.
+    pub(crate) settings: Map<String, Value>,
+    /// Objects that are there before it.
+    pub(crate) objects: Vec<Value>,
+    /// What `--once` does once it is installed.
+    pub(crate) change: Change,
+    /// Read by [`crate::local_platform::LocalPlatform`].
+    #[serde(rename = "platform")]
+    _platform: serde::de::IgnoredAny,
+}
+
+impl Script {
+    /// The settings before the change, and after it if they differ.
+    pub(crate) fn all_settings(&self) -> Vec<Value> {
+        let mut changed = self.settings.clone();
+        barbless_template::merge(&mut changed, self.change.settings.clone());
+        let mut all = vec![Value::Object(self.settings.clone()), Value::Object(changed)];
+        all.dedup();
+        all
+    }
+}
+
+/// The change of `--once`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Change {
+    /// Merged into the settings.
+    pub(crate) settings: Map<String, Value>,
+    /// Objects that are made then.
+    pub(crate) objects: Vec<Value>,
+}
+
+pub(crate) fn build_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
+    if !build::has_sources(package) {
+        return Ok(());
+    }
+    ui.heading("building hooks");
+    let target = std::env::var_os("BARBLESS_GUEST_TARGET_DIR").map(std::path::PathBuf::from);
+    for built in build::build_package(package, &build::Options { target_dir: target, ..build::Options::default() })
+        .map_err(|error| build_report(&error))?
+    {
+        let how = if built.skipped { "up to date".to_owned() } else { format!("{:.1} s", built.seconds) };
+        ui.heading(&format!("├─ {} ({} bytes, {how})", built.component.display(), built.bytes));
+    }
+    Ok(())
+}
+
+pub(crate) fn build_report(error: &build::BuildError) -> Report {
+    let mut report = Report::of(error.reason(), error);
+    if let Some(detail) = error.detail() {
+        report.message.push('\n');
+        report.message.push_str(detail.trim_end());
+    }
+    report.hint = error.hint();
+    report
+}
+
+pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, Report> {
+    let path = package.join("dev.yaml");
+    let mut script = if path.is_file() {
+        let document = files::read_document(&path)?;
+        // An empty file says nothing, as one that is not there.
+        let document = if document.is_null() || is_values_file(package, &document) { json!({}) } else { document };
+        serde_json::from_value(document).map_err(|error| {
+            Report::new("BadDevFile", error.to_string())
+                .at(path.display().to_string())
+                .hint("dev.yaml has platform, settings, objects, and change with settings and objects")
+        })?
+    } else {
+        Script::default()
+    };
+    if let Some(path) = settings {
+        let read = if bundle::chart::is_chart(package) { files::read_values } else { files::read_argument };
+        script.settings = match read(path)? {
+            Value::Object(settings) => settings,
+            Value::Null => Map::new(),
+            _ => {
+                let report = Report::new("BadSettings", "settings are an object");
+                return Err(report.at(path.display().to_string()).exit(Exit::Usage));
+            }
+        };
+    }
+    Ok(script)
+}
+
+/// Charts often have a values file for each environment, and one may be called `dev.yaml`.
+fn is_values_file(package: &Path, document: &Value) -> bool {
+    let is_ours = ["settings", "objects", "change", "platform"].iter().any(|key| document.get(key).is_some());
+    let is_values = !is_ours && bundle::chart::is_chart(package);
+    if is_values {
+        tracing::warn!(
+            "dev.yaml has no settings, objects, change or platform and is ignored; to use it as values, pass it with --settings"
+        );
+    }
+    is_values
+}
+
+pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
+    let source = bundle::platform::read_package(package)?;
+    if source.manifest_file().is_none() && !source.is_chart() {
+        return Err(Report::new("ManifestMissing", "there is no package.yaml and no Chart.yaml")
+            .at(package.display().to_string())
+            .hint("give the folder of a package or of a Helm chart, or a chart archive (.tgz)")
+            .exit(Exit::NotFound));
+    }
+    source.manifest().map_err(|problems| Report::from(report::failure_of(&problems)))
+}
+
+/// On a development cluster a bare chart gets what it needs, unless the user gave a grant.
+pub(crate) fn auto_grant(package: &Path, grants: &Grants) -> Option<AutoGrant> {
+    let is_bare = || bundle::platform::read_package(package).is_ok_and(|it| it.is_bare_chart());
+    (*grants == Grants::AsAsked && is_bare()).then(|| AutoGrant::new(Purpose::BareChart))
+}
+
+/// For a command that cannot take a module by itself.
+pub(crate) fn refuse_module(manifest: &Manifest, why: &str) -> Result<(), Report> {
+    if manifest.package_type == PackageType::Application {
+        return Ok(());
+    }
+    Err(Report::new("WrongPackageType", format!("{} is a module: {why}", manifest.name))
+        .hint("run barbless dev on the folder that holds modules/; render and test take a single module")
+        .exit(Exit::Usage))
+}
+
+/// The identity of a package that is tried out; a module always has its own name.
+pub(crate) fn identity_of(
+    manifest: &Manifest,
+    namespace: Option<&str>,
+    name: Option<&str>,
+) -> Result<ApplicationId, Report> {
+    let id = match manifest.package_type {
+        PackageType::Application => {
+            ApplicationId::new(namespace.unwrap_or("default"), name.unwrap_or(&default_name(&manifest.name)))
+        }
+        PackageType::Module => ApplicationId::module(namespace.unwrap_or(MODULES_NAMESPACE), &manifest.name),
+    };
+    id.map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Usage))
+}
+
+/// The name of a package as the name of an application: it may be too long for one.
+pub(crate) fn default_name(package: &str) -> String {
+    package.chars().take(ApplicationId::NAME_MAX).collect::<String>().trim_end_matches('-').to_owned()
+}
+
+/// The same for `dev` and `plan`. A chart appends its whole name to a release name that lacks it, so a long name is cut
+/// further, to the length of Helm's `release-name`.
+pub(crate) fn default_name_at(path: &Path, package: &str) -> String {
+    let is_cut = package.len() > ApplicationId::NAME_MAX && bundle::chart::is_chart(path);
+    default_name(package.get(..12).filter(|_| is_cut).unwrap_or(package))
+}
+
+/// The identity that a user gives with `--name` and `--namespace`.
+///
+/// # Errors
+/// `BadName`, which is wrong usage.
+pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
+    ApplicationId::new(namespace, name).map_err(|error| {
+        Report::new("BadName", error.to_string()).hint("give another --name or --namespace").exit(Exit::Usage)
+    })
+}
+
+pub(crate) async fn prepare_cluster(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<(), Report> {
+    cluster.establish_crds().await?;
+    cluster.ensure_namespace(id.namespace()).await?;
+    make_objects(cluster, id, &script.objects).await
+}
+
+pub(crate) async fn make_objects(cluster: &Cluster, id: &ApplicationId, objects: &[Value]) -> Result<(), Report> {
+    for object in objects {
+        cluster
+            .apply_object("barbless-dev", id.namespace(), object)
+            .await
+            .map_err(|error| Report::from(error).at("dev.yaml"))?;
+    }
+    Ok(())
+}
+
+/// The grant file: `permissions` and optionally `interfaces`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct GrantFile {
+    permissions: Vec<Permission>,
+    #[serde(default)]
+    interfaces: Option<BTreeSet<Interface>>,
+}
+
+pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
+    let Some(path) = path else { return Ok(Grants::AsAsked) };
+    let document = files::read_argument(path)?;
+    let file: GrantFile = serde_json::from_value(document).map_err(|error| {
+        Report::new("BadGrants", error.to_string())
+            .at(path.display().to_string())
+            .hint("a grant has permissions (as in package.yaml) and optionally interfaces")
+            .exit(Exit::Usage)
+    })?;
+    let mut grant = Grant::with(file.permissions);
+    if let Some(mut interfaces) = file.interfaces {
+        interfaces.insert(Interface::PatchCollector);
+        grant.interfaces = interfaces;
+    }
+    Ok(Grants::Fixed(grant))
+}
+
+/// Of the modules, as that operator names it.
+pub(super) const MODULES_NAMESPACE: &str = "barbless-system-modules";

@@ -1,0 +1,42 @@
+//! Writes data to standard output and messages to standard error.
+
+use std::io::IsTerminal as _;
+
+use barbless_engine::report::Report;
+
+/// A document as YAML.
+///
+/// # Errors
+/// If it cannot be written as YAML.
+pub(crate) fn yaml(document: &impl serde::Serialize) -> Result<String, Report> {
+    serde_saphyr::to_string(document).map_err(|error| Report::new("InternalError", format!("writing YAML: {error}")))
+}
+
+/// Writes data to standard output.
+///
+/// # Errors
+/// If standard output is closed.
+pub(crate) fn print(text: &str) -> Result<(), Report> {
+    use std::io::Write as _;
+    let mut out = std::io::stdout().lock();
+    out.write_all(text.as_bytes())
+        .and_then(|()| out.flush())
+        .map_err(|error| Report::new("OutputClosed", format!("writing to standard output: {error}")))
+}
+
+/// One line for people, on standard error.
+pub(crate) fn tell(text: &str) {
+    // Standard error may be closed; nothing depends on it.
+    let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{text}\n"));
+}
+
+pub(crate) fn plain_table() -> comfy_table::Table {
+    let mut table = comfy_table::Table::new();
+    table.load_style(comfy_table::presets::NOTHING);
+    table
+}
+
+/// Colours are for a terminal whose user did not refuse them.
+pub(crate) fn coloured() -> bool {
+    std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+}
