@@ -1,9 +1,9 @@
-//! The time of a run: one moment, chosen by the host and recorded, so that a run can be repeated.
+//! The time of a run: one timestamp, chosen by the host and recorded, so that a run can be replayed.
 
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
-/// A moment in UTC, in milliseconds. It is written as RFC 3339.
+/// A UTC timestamp with millisecond precision. It is formatted as RFC 3339.
 ///
 /// ```
 /// use barbless_sdk::clock::Timestamp;
@@ -18,7 +18,7 @@ pub struct Timestamp {
 }
 
 impl Timestamp {
-    /// The moment so many milliseconds after 1970-01-01T00:00:00Z.
+    /// The timestamp this many milliseconds after 1970-01-01T00:00:00Z.
     pub fn from_unix_ms(unix_ms: u64) -> Self {
         Self { unix_ms }
     }
@@ -28,12 +28,12 @@ impl Timestamp {
         self.unix_ms
     }
 
-    /// The same moment in the type of the standard library.
+    /// The same timestamp as a `SystemTime`.
     pub fn system_time(self) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_millis(self.unix_ms)
     }
 
-    /// The time from another moment to this one; zero if that one is later.
+    /// The time elapsed since `earlier`; zero if `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(self.unix_ms.saturating_sub(earlier.unix_ms))
     }

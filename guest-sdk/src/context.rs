@@ -1,4 +1,4 @@
-//! What a hook is given.
+//! The context of a hook run.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -15,9 +15,9 @@ use crate::{Result, host, object};
 pub use crate::bindings::hooks::barbless::hooks::instance::Identity;
 pub use wit::{Change, Trigger, WatchEventType};
 
-/// Everything that a hook sees of the world and everything that it can ask for.
+/// Everything that a hook can read and request.
 ///
-/// There is no other way out of a hook: no files, no sockets, no environment.
+/// A hook has no other access to the outside: no files, no sockets, no environment.
 #[derive(Debug)]
 pub struct Context {
     run: wit::Context,
@@ -31,17 +31,17 @@ impl Context {
         Self { run, collector, instance: std::cell::OnceCell::new() }
     }
 
-    /// Why the hook runs.
+    /// What triggered the run.
     pub fn trigger(&self) -> &Trigger {
         &self.run.trigger
     }
 
-    /// 1 for the first attempt, 2 for the first repetition, …
+    /// 1 for the first attempt, 2 for the first retry, …
     pub fn attempt(&self) -> u32 {
         self.run.attempt
     }
 
-    /// Nothing that the hook asks for will be applied. A hook has no reason to behave differently.
+    /// Whether this is a dry run, in which no operation is applied. A hook has no reason to behave differently.
     pub fn is_dry_run(&self) -> bool {
         self.run.dry_run
     }
@@ -70,12 +70,12 @@ impl Context {
         Values { _private: () }
     }
 
-    /// The settings of the user.
+    /// The user's settings.
     pub fn settings(&self) -> Settings {
         Settings { _private: () }
     }
 
-    /// The objects of a kubernetes binding, read only where they are looked at.
+    /// The objects of a kubernetes binding, read lazily.
     ///
     /// # Errors
     /// `SnapshotUnknown` if the hook has no such binding, `SnapshotNotSynchronised` if it is not synchronised.
@@ -86,7 +86,7 @@ impl Context {
     /// The objects of a kubernetes binding, all of them, typed.
     ///
     /// # Errors
-    /// As [`Context::snapshot`]; `JsonInvalid` if one has another shape than `T`.
+    /// As [`Context::snapshot`]; `JsonInvalid` if one does not deserialize as `T`.
     ///
     /// ```
     /// use barbless_sdk::prelude::*;
@@ -106,10 +106,10 @@ impl Context {
         self.snapshot(binding)?.to_vec()
     }
 
-    /// The objects of the changes that led to this run, one for each of [`Trigger::Events`] and in the same order: as
-    /// they are now or, where they are gone, as they were last. Empty for other triggers.
+    /// The objects whose changes triggered this run, one for each of [`Trigger::Events`] and in the same order: their
+    /// current state or, if deleted, their last known state. Empty for other triggers.
     ///
-    /// A run may be told of fewer changes than there were, and an interruption of the watch hides some: decide by the
+    /// A run may receive fewer changes than there were, and an interruption of the watch hides some: decide by the
     /// snapshots, and use this to save work.
     ///
     /// ```
@@ -133,18 +133,17 @@ impl Context {
         Patches::new(&self.collector)
     }
 
-    /// Puts the label on an object that says that it belongs to this application, so that it is found when the
-    /// application is purged.
+    /// Labels an object as belonging to this application, so that it is found when the application is purged.
     ///
     /// # Errors
-    /// `ObjectInvalid` if the object, its metadata or its labels are no JSON object.
+    /// `ObjectInvalid` if the object, its metadata or its labels are not a JSON object.
     pub fn label(&self, object: &mut Value) -> Result<()> {
         let instance = self.instance();
         let prefix = if instance.is_module { "module." } else { "" };
         object::set_label(object, object::INSTANCE_LABEL, &[prefix, &instance.name].concat())
     }
 
-    /// As [`Context::label`], for an object that is being made.
+    /// As [`Context::label`], for an object that is being built.
     ///
     /// # Errors
     /// As [`Context::label`].
@@ -163,7 +162,7 @@ impl Context {
         Random { _private: () }
     }
 
-    /// Measurements.
+    /// Metrics.
     pub fn metrics(&self) -> Metrics {
         Metrics { _private: () }
     }

@@ -1,4 +1,4 @@
-//! What a component tells of its hooks. The `#[hook]` macro writes it; it can be read in tests.
+//! What a component declares about its hooks. The `#[hook]` macro writes it; it can be read in tests.
 
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::{Context, Result};

@@ -8,7 +8,7 @@ use crate::bindings::hooks::barbless::hooks::{snapshots, types, values};
 /// What a hook and most calls of this crate return.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a hook could not do its work. Users see it as it is.
+/// Why a hook failed. Shown to users verbatim.
 ///
 /// There is deliberately no conversion from every error type: each error has a code that can be searched for, and a
 /// blanket conversion would hide it.
@@ -32,7 +32,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// An error with a stable code in CamelCase, and what went wrong, with names.
+    /// An error with a stable code in CamelCase, and a message that names the objects involved.
     pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self { code: code.into(), message: message.into(), hint: None, retry_after: None }
     }
@@ -44,15 +44,15 @@ impl Error {
         self
     }
 
-    /// Asks for the next attempt after this time in place of the usual back-off. The host keeps it between one second
-    /// and the cap of the queue.
+    /// Requests a retry after this delay instead of the default backoff. The host clamps it between one second and the
+    /// maximum backoff of the queue.
     #[must_use]
     pub fn retry_after(mut self, pause: Duration) -> Self {
         self.retry_after = Some(pause);
         self
     }
 
-    /// Puts words before the message: what was being done.
+    /// Prefixes the message with what was being done.
     ///
     /// ```
     /// # use barbless_sdk::prelude::*;
@@ -80,7 +80,7 @@ impl Error {
         self.hint.as_deref()
     }
 
-    /// When the next attempt was asked for.
+    /// The requested retry delay.
     pub fn retry_after_duration(&self) -> Option<Duration> {
         self.retry_after
     }
@@ -124,9 +124,9 @@ impl From<values::ValuesError> for Error {
                 .hint("a JSON pointer is empty or begins with `/`; `~` is written `~0` and `/` is written `~1`"),
             ValuesError::BadJson(reason) => Self::new("ValuesJsonInvalid", reason),
             ValuesError::BadPath(reason) => Self::new("ValuesPathInvalid", reason),
-            ValuesError::TooLarge => Self::new("ValuesTooLarge", "the values would grow over their limit of 1 MiB"),
+            ValuesError::TooLarge => Self::new("ValuesTooLarge", "the values would exceed their limit of 1 MiB"),
             ValuesError::ReadOnly(path) => {
-                Self::new("ValuesReadOnly", format!("values at `{path}` belong to the settings of the user"))
+                Self::new("ValuesReadOnly", format!("values at `{path}` are user settings and read-only"))
                     .hint("keep what hooks compute under a key that settings.yaml does not declare, such as `internal`")
             }
         }

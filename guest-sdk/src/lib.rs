@@ -1,8 +1,8 @@
 //! Hooks for Kubernetes packages, as WebAssembly components.
 //!
-//! A hook is a function. It sees what the host hands it, and all that it can do to the cluster is *ask*, through
-//! [`Context::patches`]; the host checks each request against what the operator granted and carries it out after the
-//! hook has returned well.
+//! A hook is a function. It sees only what the host passes to it, and changes the cluster only by requesting operations
+//! through [`Context::patches`]. The host checks each operation against what the administrator granted and applies it
+//! after the hook has returned successfully.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -34,8 +34,8 @@
 //! its tests run as well) and put into the `hooks/` folder of a package by `barbless build`. Types of your own that are
 //! read from snapshots or settings derive `Deserialize`, for which the crate needs `serde` as a dependency.
 //!
-//! Beside hooks, a component can judge settings ([`check_settings`]), project objects before they are kept ([`filter`]),
-//! decide whether a module runs ([`check_enabled`]) and judge the health of objects ([`assess_health`]):
+//! Besides hooks, a component can validate settings ([`check_settings`]), project objects before they are kept
+//! ([`filter`]), decide whether a module runs ([`check_enabled`]) and assess the health of objects ([`assess_health`]):
 //!
 //! ```
 //! use barbless_sdk::prelude::*;

@@ -1,4 +1,4 @@
-//! Log lines, kept with the run and shown where the user looks at it.
+//! Log lines, kept in the run record and shown to the user.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -15,7 +15,7 @@
 //! assert_eq!(outcome.logs()[1].fields[0], ("application".to_owned(), "blog".to_owned()));
 //! ```
 //!
-//! Limits: 64 KiB a line and 1 MiB a run; what exceeds them is cut, and the cut is noted.
+//! Limits: 64 KiB per line and 1 MiB per run; the excess is truncated, with a note.
 
 use crate::host;
 
@@ -41,7 +41,7 @@ macro_rules! __log_info {
     ($($line:tt)*) => { $crate::__log!(Info, $($line)*) };
 }
 
-/// Writes a line about something that may need care.
+/// Writes a line about something that may need attention.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __log_warn {

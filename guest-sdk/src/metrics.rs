@@ -1,4 +1,4 @@
-//! Measurements, exported by the host with the labels `application` and `hook`.
+//! Metrics, exported by the host with the labels `application` and `hook`.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -13,14 +13,14 @@
 
 use crate::host;
 
-/// Records measurements. Limits: 100 series a hook.
+/// Records metrics. Limits: 100 series per hook.
 #[derive(Debug, Clone, Copy)]
 pub struct Metrics {
     pub(crate) _private: (),
 }
 
 impl Metrics {
-    /// Adds to a counter. A negative or non-finite value ends the run.
+    /// Adds to a counter. A negative or non-finite value aborts the run.
     pub fn counter_add(&self, name: &str, value: f64, labels: &[(&str, &str)]) {
         host::counter_add(name, value, &own(labels));
     }

@@ -1,4 +1,4 @@
-//! The optional parts of a component: judging settings, enabling a module, projecting objects, judging health.
+//! The optional parts of a component: validating settings, enabling a module, projecting objects, assessing health.
 
 use crate::bindings::{enabled_checker, health_assessor, settings_checker};
 
@@ -7,13 +7,12 @@ pub use health_assessor::exports::barbless::hooks::assess_health::{Health, Statu
 pub use settings_checker::exports::barbless::hooks::check_settings::Verdict;
 
 impl Verdict {
-    /// The settings can be used, or the request to a webhook may pass.
+    /// The settings are valid, or the admission request is allowed.
     pub fn allow() -> Self {
         Self::Allow(Vec::new())
     }
 
-    /// The settings can be used, but the user should know something. Adds to the warnings that are there already; a
-    /// rejection stays one.
+    /// Adds a warning for the user to the existing warnings. A rejection stays a rejection.
     #[must_use]
     pub fn warn(mut self, warning: impl Into<String>) -> Self {
         if let Self::Allow(warnings) = &mut self {
@@ -22,7 +21,7 @@ impl Verdict {
         self
     }
 
-    /// The settings cannot be used, for this reason.
+    /// The settings are invalid, for this reason.
     pub fn reject(reason: impl Into<String>) -> Self {
         Self::Reject(reason.into())
     }
@@ -36,7 +35,7 @@ impl Decision {
 }
 
 impl Health {
-    /// A verdict with its reason.
+    /// A health status with its reason.
     pub fn new(status: Status, message: impl Into<String>) -> Self {
         Self { status, message: message.into() }
     }

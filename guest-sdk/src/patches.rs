@@ -50,8 +50,8 @@ impl std::fmt::Display for ObjectRef {
     }
 }
 
-/// Collects operations. Nothing happens before the hook has returned: then all of it is validated, and carried out in
-/// order if every operation is well formed and granted.
+/// Collects operations. Nothing is applied before the hook returns. All operations are then validated, and applied in
+/// order if every one is well formed and granted.
 ///
 /// Options come first, the operation last:
 ///
@@ -73,7 +73,7 @@ impl std::fmt::Display for ObjectRef {
 /// assert_eq!(outcome.operations()[0].object()["data"]["phase"], "ready");
 /// ```
 ///
-/// Limits: 1 000 operations of at most 1 MiB each and 8 MiB together; a call beyond that ends the run.
+/// Limits: 1 000 operations of at most 1 MiB each and 8 MiB together; a call beyond that aborts the run.
 #[derive(Debug, Clone, Copy)]
 pub struct Patches<'a> {
     collector: &'a host::Collector,
@@ -86,21 +86,21 @@ impl<'a> Patches<'a> {
         Self { collector, options }
     }
 
-    /// The next operation is about this part of the object only.
+    /// The next operation targets this subresource.
     #[must_use]
     pub fn subresource(mut self, subresource: Subresource) -> Self {
         self.options.subresource = Some(subresource);
         self
     }
 
-    /// For the next operation, an object that is not there is no error.
+    /// For the next operation, a missing object is not an error.
     #[must_use]
     pub fn ignore_missing_object(mut self) -> Self {
         self.options.ignore_missing_object = true;
         self
     }
 
-    /// The next operation is carried out even when the run fails after it: the way to report a failure in a status.
+    /// Applies the next operation even if the run fails after it. Use it to report a failure in a status.
     #[must_use]
     pub fn on_failure(mut self) -> Self {
         self.options.on_failure = true;
@@ -125,7 +125,8 @@ impl<'a> Patches<'a> {
         Ok(())
     }
 
-    /// Creates an object, or replaces it as a whole: fields that are not given vanish. Prefer [`Patches::apply`].
+    /// Creates an object, or replaces it as a whole: fields that are not specified are removed. Prefer
+    /// [`Patches::apply`].
     ///
     /// # Errors
     /// As [`Patches::create`].
@@ -134,7 +135,7 @@ impl<'a> Patches<'a> {
         Ok(())
     }
 
-    /// Server-side apply: sets just the fields that are given. Conflicts with other managers are errors.
+    /// Server-side apply: sets only the specified fields. Conflicts with other managers are errors.
     ///
     /// # Errors
     /// As [`Patches::create`].
@@ -143,7 +144,8 @@ impl<'a> Patches<'a> {
         Ok(())
     }
 
-    /// JSON merge patch (RFC 7396).
+    /// JSON merge patch (RFC 7396). For every kind of patch, the host's identity needs the RBAC verbs `get` and
+    /// `update` on the resource.
     ///
     /// # Errors
     /// As [`Patches::create`].
@@ -161,16 +163,16 @@ impl<'a> Patches<'a> {
         Ok(())
     }
 
-    /// Replaces the object by what the jq program makes of it, which must be just one object.
+    /// Replaces the object with the output of the jq program, which must be exactly one object.
     ///
-    /// It is read, changed and written again if another writer was faster; nothing is written if nothing changes. With
-    /// [`Patches::subresource`] `Status` the program sees the whole object, and only its status is written. A program
-    /// that is none ends the operation with `JqBadProgram`.
+    /// The patch is retried on a conflict; nothing is written if nothing changes. With [`Patches::subresource`]
+    /// `Status` the program sees the whole object, and only its status is written. An invalid program fails the
+    /// operation with `JqBadProgram`.
     pub fn jq_patch(self, target: &ObjectRef, program: &str) {
         self.collector.jq_patch(&target.wit, program, self.options);
     }
 
-    /// Deletes an object. One that is not there is no error; the deletion is not waited for.
+    /// Deletes an object without waiting for it to be removed. A missing object is not an error.
     pub fn delete(self, target: &ObjectRef, propagation: Propagation) {
         self.collector.delete(&target.wit, propagation, self.options);
     }

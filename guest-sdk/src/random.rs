@@ -1,4 +1,4 @@
-//! Random numbers from a seed that the host chooses and records, so that a run can be repeated.
+//! Random numbers from a seed that the host chooses and records, so that a run can be replayed.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -20,7 +20,7 @@ const BYTES_PER_CALL_MAX: usize = 4096;
 /// Letters and digits without those that are easily mistaken for others.
 const PASSWORD_ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 
-/// A generator of random numbers, fit for secrets: the seed comes from the generator of the operating system.
+/// A random number generator, suitable for secrets: the seed comes from the generator of the operating system.
 #[derive(Debug, Clone, Copy)]
 pub struct Random {
     pub(crate) _private: (),

@@ -7,7 +7,7 @@ use crate::{Error, Result, host, pointer};
 
 /// The objects of one kubernetes binding, as of the start of the run, ordered by namespace and name.
 ///
-/// Nothing crosses to the hook before it is asked for, so a snapshot of many large objects costs only what is read.
+/// Nothing is copied to the hook until it is read, so a snapshot of many large objects costs only what is read.
 ///
 /// ```
 /// use barbless_sdk::prelude::*;
@@ -43,7 +43,7 @@ impl Snapshot {
         Self { handle, binding: "of the changes".to_owned() }
     }
 
-    /// How many objects there are.
+    /// The number of objects.
     pub fn len(&self) -> usize {
         // Lossless: a guest has 32-bit addresses, everything else has wider ones.
         self.handle.len() as usize
@@ -60,12 +60,12 @@ impl Snapshot {
         self.handle.at(index).map(|handle| Item { handle })
     }
 
-    /// The first object, which is all there is where a binding selects one name.
+    /// The first object, which is the only one if a binding selects one name.
     pub fn first(&self) -> Option<Item> {
         self.at(0)
     }
 
-    /// The object of a name.
+    /// The object with this name.
     pub fn find(&self, name: &str) -> Option<Item> {
         self.iter().find(|item| item.name() == name)
     }
@@ -83,7 +83,7 @@ impl Snapshot {
     /// All projections, typed.
     ///
     /// # Errors
-    /// `JsonInvalid` if one has another shape than `T`.
+    /// `JsonInvalid` if one does not deserialize as `T`.
     pub fn to_vec<T: DeserializeOwned>(&self) -> Result<Vec<T>> {
         serde_json::from_str(&self.json())
             .map_err(|error| Error::from(error).context(format_args!("snapshot `{}`", self.binding)))
@@ -116,7 +116,7 @@ impl Item {
     /// object unless the binding says otherwise.
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn get<T: DeserializeOwned>(&self, pointer: &str) -> Result<Option<T>> {
         let value: Option<Option<T>> =
             parse(self.handle.get(pointer), || format!("object `{}`", self.handle.name()), pointer)?;
@@ -129,7 +129,7 @@ impl Item {
     /// escaped once more.
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn field<T: DeserializeOwned>(&self, field: &str) -> Result<Option<T>> {
         self.get(&pointer::join([field]))
     }
@@ -142,7 +142,7 @@ impl Item {
     /// The projection, typed.
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         serde_json::from_str(&self.json())
             .map_err(|error| Error::from(error).context(format_args!("object `{}`", self.name())))
@@ -151,7 +151,7 @@ impl Item {
     /// The whole object, typed, if the binding keeps it (`keep_full_objects`).
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn object<T: DeserializeOwned>(&self) -> Result<Option<T>> {
         parse(self.handle.object(), || format!("object `{}`", self.handle.name()), "")
     }

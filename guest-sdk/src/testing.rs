@@ -1,7 +1,8 @@
 //! Unit tests of hooks: `cargo test`, no cluster, no WebAssembly.
 //!
 //! A [`TestContext`] holds everything that a hook can see. [`TestContext::run`] runs the hook as the host would and
-//! returns an [`Outcome`]: what it asked for, the values afterwards, log lines, metrics, and the error if there was one.
+//! returns an [`Outcome`]: the requested operations, the values afterwards, log lines, metrics, and the error if there
+//! was one.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -64,7 +65,7 @@ enum Given {
 }
 
 impl TestContext {
-    /// Empty values and settings, the application `test` in namespace `default`, a before-helm run at a fixed moment.
+    /// Empty values and settings, the application `test` in namespace `default`, a before-helm run at a fixed time.
     pub fn builder() -> Self {
         Self {
             state: State::default(),
@@ -75,7 +76,7 @@ impl TestContext {
         }
     }
 
-    /// The values document without the settings, which stand at its root as in the host.
+    /// The values document without the settings, which are merged into its root as in the host.
     #[must_use]
     pub fn values(mut self, values: Value) -> Self {
         self.state.values = values;
@@ -158,14 +159,14 @@ impl TestContext {
         self
     }
 
-    /// Why the hook runs.
+    /// What triggers the run.
     #[must_use]
     pub fn trigger(mut self, trigger: Trigger) -> Self {
         self.trigger = trigger;
         self
     }
 
-    /// A change of an object leads to the run. Several calls make one run with several changes. An object of another
+    /// A change of an object triggers the run. Several calls make one run with several changes. An object of another
     /// namespace is `<namespace>/<name>`.
     #[must_use]
     pub fn change(mut self, binding: impl Into<String>, event: WatchEventType, name: impl Into<String>) -> Self {
@@ -193,15 +194,16 @@ impl TestContext {
         self
     }
 
-    /// Runs a hook. Snapshots that were given as whole objects are handed on as they are.
-    #[must_use = "whether the hook failed is only seen in its outcome"]
+    /// Runs a hook. Snapshots that were given as whole objects are passed unchanged.
+    #[must_use = "check the outcome to see whether the hook failed"]
     pub fn run(self, hook: impl FnOnce(&mut Context) -> Result<()>) -> Outcome {
         self.run_with(&[], hook)
     }
 
-    /// Runs a hook by its type, which has the name of the function. Beside what [`TestContext::run`] does, snapshots are
-    /// checked against the declaration: objects are selected by name, label and namespace and projected by `fields`,
-    /// bindings that the test does not mention are empty, and a binding that the hook does not have is an error.
+    /// Runs a hook by its type, which has the name of the function. In addition to what [`TestContext::run`] does,
+    /// snapshots are checked against the declaration: objects are selected by name, label and namespace and projected
+    /// by `fields`, bindings that the test does not mention are empty, and a binding that the hook does not have is an
+    /// error.
     ///
     /// # Panics
     /// If the test gives a snapshot that the hook does not declare, or whole objects for a `jq` or `filter` projection,
@@ -221,7 +223,7 @@ impl TestContext {
     /// let outcome = TestContext::builder().objects("feeds", vec![map("a", "yes"), map("b", "no")]).run_hook::<count>();
     /// assert_eq!(outcome.values()["internal"]["feeds"], 1);
     /// ```
-    #[must_use = "whether the hook failed is only seen in its outcome"]
+    #[must_use = "check the outcome to see whether the hook failed"]
     pub fn run_hook<H: Hook>(self) -> Outcome {
         let bindings: Vec<KubernetesBinding> = H::declaration()
             .bindings
@@ -286,12 +288,13 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// What it asked for, in order.
+    /// The requested operations, in order.
     pub fn operations(&self) -> &[Operation] {
         &self.operations
     }
 
-    /// What the host would carry out: everything after a success, and only what is marked `on_failure` after an error.
+    /// The operations that the host would apply: all after a success, and only those marked `on_failure` after an
+    /// error.
     pub fn carried_out(&self) -> Vec<&Operation> {
         self.operations.iter().filter(|operation| self.result.is_ok() || operation.options().on_failure).collect()
     }
@@ -306,7 +309,7 @@ impl Outcome {
         &self.logs
     }
 
-    /// The measurements.
+    /// The metric samples.
     pub fn metrics(&self) -> &[Measurement] {
         &self.metrics
     }
@@ -351,15 +354,15 @@ fn panic_with(message: &str) -> ! {
 /// One log line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine {
-    /// How much it matters.
+    /// The log level.
     pub level: log::Level,
-    /// What it says.
+    /// The message.
     pub message: String,
     /// Its fields.
     pub fields: Vec<(String, String)>,
 }
 
-/// One measurement.
+/// One metric sample.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Measurement {
     /// What was done with the value.
@@ -372,7 +375,7 @@ pub struct Measurement {
     pub labels: Vec<(String, String)>,
 }
 
-/// What a measurement does.
+/// How a sample updates its metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MeasurementKind {
     /// Adds to a counter.
@@ -383,18 +386,18 @@ pub enum MeasurementKind {
     HistogramObserve,
 }
 
-/// How an operation is carried out.
+/// How an operation is applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Options {
     /// The whole object if absent.
     pub subresource: Option<Subresource>,
-    /// An object that is not there is no error.
+    /// A missing object is not an error.
     pub ignore_missing_object: bool,
-    /// Carried out even when the run fails.
+    /// Applied even if the run fails.
     pub on_failure: bool,
 }
 
-/// What a hook asked for.
+/// An operation that a hook requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are what the methods of `Patches` were given")]
 pub enum Operation {
@@ -430,7 +433,7 @@ impl Operation {
         }
     }
 
-    /// What it is about.
+    /// The target object.
     pub fn target(&self) -> ObjectRef {
         match self {
             Self::Create { object, .. }
@@ -448,7 +451,7 @@ impl Operation {
         }
     }
 
-    /// How it is carried out.
+    /// The options of the operation.
     pub fn options(&self) -> Options {
         match self {
             Self::Create { options, .. }

@@ -1,14 +1,14 @@
-//! The values document and the settings of the user.
+//! The values document and the user's settings.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::{Result, host};
 
-/// The values document that the templates see. A run reads what it wrote; what it wrote is kept only if the run
-/// succeeds and the whole document satisfies the schema of the package.
+/// The values document that the templates see. A run sees its own changes; they are kept only if the run succeeds and
+/// the whole document satisfies the schema of the package.
 ///
-/// Paths are JSON pointers; [`crate::pointer::join`] makes one of parts that need escaping.
+/// Paths are JSON pointers; [`crate::pointer::join`] builds one from segments that need escaping.
 ///
 /// ```
 /// use barbless_sdk::prelude::*;
@@ -30,12 +30,12 @@ impl Values {
     /// The value at a path, if there is one. `null` counts as none.
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn get<T: DeserializeOwned>(&self, pointer: &str) -> Result<Option<T>> {
         Ok(parse::<Option<T>, _>(host::values_get(pointer), || "values", pointer)?.flatten())
     }
 
-    /// The value at a path, which must be there.
+    /// The value at a path, which must exist.
     ///
     /// # Errors
     /// `ValueMissing` if there is none, or `null`; otherwise as [`Values::get`].
@@ -43,7 +43,7 @@ impl Values {
         self.get(pointer)?.ok_or_else(|| missing("values", pointer))
     }
 
-    /// The value at a path, or another one if there is none.
+    /// The value at a path, or the default if there is none.
     ///
     /// # Errors
     /// As [`Values::get`].
@@ -51,12 +51,12 @@ impl Values {
         Ok(self.get(pointer)?.unwrap_or(otherwise))
     }
 
-    /// Whether there is a value at a path, be it `null`.
+    /// Whether there is a value at a path, including `null`.
     pub fn contains(&self, pointer: &str) -> bool {
         host::values_get(pointer).is_some()
     }
 
-    /// Sets the value at a path. Objects on the way are made.
+    /// Sets the value at a path. Missing parent objects are created.
     ///
     /// # Errors
     /// `ValuesPathInvalid`, `ValuesReadOnly` and `ValuesTooLarge`; `JsonInvalid` if the value cannot be written as JSON.
@@ -65,7 +65,7 @@ impl Values {
         Ok(host::values_set(pointer, &json)?)
     }
 
-    /// Sets the value at a path unless it is already there, and says whether it changed something.
+    /// Sets the value at a path unless it is already equal, and returns whether it changed.
     ///
     /// # Errors
     /// As [`Values::set`].
@@ -80,7 +80,7 @@ impl Values {
         Ok(true)
     }
 
-    /// Removes the value at a path. One that is not there is no error.
+    /// Removes the value at a path. A missing value is not an error.
     ///
     /// # Errors
     /// `ValuesPathInvalid` and `ValuesReadOnly`.
@@ -119,12 +119,12 @@ impl Settings {
     /// The value at a path, if there is one. `null` counts as none.
     ///
     /// # Errors
-    /// `JsonInvalid` if it has another shape than `T`.
+    /// `JsonInvalid` if it does not deserialize as `T`.
     pub fn get<T: DeserializeOwned>(&self, pointer: &str) -> Result<Option<T>> {
         Ok(parse::<Option<T>, _>(host::settings_get(pointer), || "settings", pointer)?.flatten())
     }
 
-    /// The value at a path, which must be there.
+    /// The value at a path, which must exist.
     ///
     /// # Errors
     /// `ValueMissing` if there is none, or `null`; otherwise as [`Settings::get`].
@@ -132,7 +132,7 @@ impl Settings {
         self.get(pointer)?.ok_or_else(|| missing("settings", pointer))
     }
 
-    /// The value at a path, or another one if there is none.
+    /// The value at a path, or the default if there is none.
     ///
     /// # Errors
     /// As [`Settings::get`].
@@ -143,7 +143,7 @@ impl Settings {
     /// All of them.
     ///
     /// # Errors
-    /// `JsonInvalid` if they have another shape than `T`.
+    /// `JsonInvalid` if they do not deserialize as `T`.
     pub fn all<T: DeserializeOwned>(&self) -> Result<T> {
         let json = host::settings_get("").unwrap_or_else(|| "{}".to_owned());
         serde_json::from_str(&json).map_err(|error| crate::Error::from(error).context("settings"))

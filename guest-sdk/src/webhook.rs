@@ -1,7 +1,7 @@
-//! Hooks of modules that answer the API server: [`Context::validate`], [`Context::mutate`] and [`Context::convert`].
+//! Admission and conversion webhooks of modules: [`Context::validate`], [`Context::mutate`] and [`Context::convert`].
 //!
 //! Each calls its closure only in a run of its kind, so a hook can have other bindings too. A webhook run reads values,
-//! settings and snapshots; it fails if it asks for an operation or sets a value.
+//! settings and snapshots; it fails if it requests an operation or sets a value.
 //!
 //! ```
 //! use barbless_sdk::prelude::*;
@@ -52,13 +52,13 @@ pub(crate) use crate::bindings::hooks::barbless::hooks::review::{Allowed, Answer
 use crate::optional::Verdict;
 use crate::{Context, Result, Trigger, host};
 
-/// A request to the API server that waits for admission.
+/// An admission request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Admission {
     /// `CREATE`, `UPDATE`, `DELETE` or `CONNECT`.
     pub operation: String,
-    /// What it is addressed to.
+    /// The requested resource.
     pub resource: Resource,
     /// `status`, `exec`, …; empty for the object itself.
     pub sub_resource: String,
@@ -66,11 +66,11 @@ pub struct Admission {
     pub namespace: String,
     /// Its name; empty while the server has yet to generate it.
     pub name: String,
-    /// Who asks.
+    /// The user who made the request.
     pub user_info: User,
-    /// The object as it is to be; `null` in a deletion.
+    /// The new object; `null` for `DELETE`.
     pub object: Value,
-    /// The object as it is; `null` in a creation.
+    /// The existing object; `null` for `CREATE`.
     pub old_object: Value,
     /// `CreateOptions`, `DeleteOptions`, …
     pub options: Value,
@@ -133,10 +133,10 @@ struct Conversion {
 }
 
 impl Context {
-    /// Answers a validating request; does nothing in other runs.
+    /// Responds to a validating request; does nothing in other runs.
     ///
     /// # Errors
-    /// Those of `decide`. An error is no rejection: the failure policy decides then.
+    /// The errors of `decide`. An error is not a rejection: the failure policy applies.
     pub fn validate(&self, decide: impl FnOnce(&Admission) -> Result<Verdict>) -> Result<()> {
         if let Trigger::Validating(_) = self.trigger() {
             respond(decide(&serde_json::from_str(&host::review_request())?)?, None);
@@ -144,7 +144,7 @@ impl Context {
         Ok(())
     }
 
-    /// Answers a mutating request with what `decide` makes of [`Admission::object`]; does nothing in other runs.
+    /// Responds to a mutating request with [`Admission::object`] as changed by `decide`; does nothing in other runs.
     ///
     /// # Errors
     /// As [`Context::validate`].
@@ -158,11 +158,11 @@ impl Context {
         Ok(())
     }
 
-    /// Answers a conversion request; does nothing in other runs. `convert` gets each object with the versions from and to,
-    /// such as `v1`. Its `apiVersion` is set afterwards.
+    /// Responds to a conversion request; does nothing in other runs. `convert` gets each object with the source and
+    /// target versions, such as `v1`. Its `apiVersion` is set afterwards.
     ///
     /// # Errors
-    /// The first of `convert`; the client sees its message.
+    /// The first error of `convert`; the client sees its message.
     pub fn convert(&self, mut convert: impl FnMut(&mut Value, &str, &str) -> Result<()>) -> Result<()> {
         let Trigger::Conversion(_) = self.trigger() else { return Ok(()) };
         let Conversion { desired, objects } = serde_json::from_str(&host::review_request())?;

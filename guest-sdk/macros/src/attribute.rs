@@ -76,7 +76,10 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
 
     if let Some((order, span)) = order {
         if unordered.is_empty() {
-            return Err(Error::new(span, "`order` belongs to a lifecycle binding, and there is none without its own"));
+            return Err(Error::new(
+                span,
+                "`order` applies to lifecycle bindings without an order of their own, and there is none",
+            ));
         }
         for index in unordered {
             if let Some((Binding::Lifecycle(_, slot), _)) = bindings.get_mut(index) {
@@ -110,9 +113,7 @@ fn distinct(bindings: &[(Binding, Span)]) -> Result<()> {
     for (index, (binding, span)) in bindings.iter().enumerate() {
         for (earlier, _) in bindings.iter().take(index) {
             let clash = match (earlier, binding) {
-                (Binding::Lifecycle(a, _), Binding::Lifecycle(b, _)) if a == b => {
-                    "this binding stands here twice".into()
-                }
+                (Binding::Lifecycle(a, _), Binding::Lifecycle(b, _)) if a == b => "duplicate binding".into(),
                 (Binding::Schedule { name: a, .. }, Binding::Schedule { name: b, .. }) if !a.is_empty() && a == b => {
                     format!("two schedules are named `{a}`")
                 }
@@ -199,7 +200,7 @@ fn parse_rate_limit(input: ParseStream<'_>, span: Span) -> Result<RateLimit> {
             input.parse::<Token![=]>()?;
             let literal: LitInt = input.parse()?;
             match literal.base10_parse::<u32>()? {
-                0 => Err(Error::new(literal.span(), "`burst` is at least 1")),
+                0 => Err(Error::new(literal.span(), "`burst` must be at least 1")),
                 value => once(&mut burst, &word, value),
             }
         }
@@ -394,7 +395,7 @@ fn parse_events(input: ParseStream<'_>) -> Result<Vec<Event>> {
             _ => return Err(unknown(&word, "`added`, `modified` or `deleted`")),
         };
         if events.contains(&event) {
-            return Err(Error::new(word.span(), format!("`{word}` stands here twice")));
+            return Err(Error::new(word.span(), format!("duplicate `{word}`")));
         }
         events.push(event);
     }
@@ -422,14 +423,14 @@ fn list(input: ParseStream<'_>, mut read: impl FnMut(ParseStream<'_>) -> Result<
 
 fn once<T>(slot: &mut Option<T>, word: &Ident, value: T) -> Result<()> {
     if slot.is_some() {
-        return Err(Error::new(word.span(), format!("`{word}` stands here twice")));
+        return Err(Error::new(word.span(), format!("duplicate `{word}`")));
     }
     *slot = Some(value);
     Ok(())
 }
 
 fn unknown(word: &Ident, expected: &str) -> Error {
-    Error::new(word.span(), format!("unknown word `{word}`; expected {expected}"))
+    Error::new(word.span(), format!("unknown argument `{word}`; expected {expected}"))
 }
 
 /// `word`, `word = true` or `word = false`.
@@ -452,7 +453,7 @@ fn filled(input: ParseStream<'_>) -> Result<String> {
     input.parse::<Token![=]>()?;
     let literal: LitStr = input.parse()?;
     if literal.value().is_empty() {
-        return Err(Error::new(literal.span(), "this text may not be empty"));
+        return Err(Error::new(literal.span(), "this string must not be empty"));
     }
     Ok(literal.value())
 }
@@ -463,10 +464,7 @@ fn hook_name(input: ParseStream<'_>) -> Result<String> {
     let name = literal.value();
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/');
     if name.is_empty() || name.len() > NAME_CHARS_MAX || !name.chars().all(allowed) {
-        return Err(Error::new(
-            literal.span(),
-            "the name of a hook has 1 to 253 letters, digits, `-`, `_`, `.` and `/`",
-        ));
+        return Err(Error::new(literal.span(), "a hook name must be 1 to 253 letters, digits, `-`, `_`, `.` and `/`"));
     }
     Ok(name)
 }
@@ -506,6 +504,6 @@ pub(crate) struct Nothing;
 
 impl Parse for Nothing {
     fn parse(input: ParseStream<'_>) -> Result<Self> {
-        if input.is_empty() { Ok(Self) } else { Err(input.error("this attribute has no arguments")) }
+        if input.is_empty() { Ok(Self) } else { Err(input.error("this attribute takes no arguments")) }
     }
 }

@@ -182,15 +182,15 @@ fn expect_shape(function: &ItemFn, arguments: usize, shape: &str) -> Result<()> 
     let signature = &function.sig;
     let wrong = |what: &str| Err(Error::new_spanned(signature, format!("{what}; expected `{shape}`")));
     if let Some(asyncness) = &signature.asyncness {
-        return Err(Error::new_spanned(asyncness, format!("a hook is not `async`; expected `{shape}`")));
+        return Err(Error::new_spanned(asyncness, format!("a hook cannot be `async`; expected `{shape}`")));
     }
     if !signature.generics.params.is_empty() {
-        return wrong("no generics are possible here");
+        return wrong("generics are not supported here");
     }
     if signature.inputs.len() != arguments
         || signature.inputs.iter().any(|input| matches!(input, syn::FnArg::Receiver(_)))
     {
-        return wrong("the function has other arguments");
+        return wrong("the function has the wrong arguments");
     }
     if matches!(signature.output, ReturnType::Default) {
         return wrong("the function returns nothing");

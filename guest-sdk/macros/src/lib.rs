@@ -1,8 +1,9 @@
 //! Attribute macros of `barbless-sdk`, which re-exports and explains them.
 //!
 //! Each attribute is parsed into a model (`declaration`), which is checked while it is parsed, so that a mistake is an
-//! error at its place in the source. The model is then written twice: as Rust that builds the declaration at run time,
-//! and as a line of JSON in the custom section `barbless-hooks` of the module, which tools read without running it.
+//! error at its location in the source. The model is then written twice: as Rust that builds the declaration at run
+//! time, and as a line of JSON in the custom section `barbless-hooks` of the module, which tools read without running
+//! it.
 
 mod attribute;
 mod declaration;
@@ -16,27 +17,28 @@ use proc_macro::TokenStream;
 ///
 /// | binding | when |
 /// |---|---|
-/// | `on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, `after_delete_helm` | in the life of the package; `order = 10` for all of them or `before_helm(order = 10)` for one; lower runs first |
+/// | `on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, `after_delete_helm` | in the lifecycle of the package; `order = 10` for all of them or `before_helm(order = 10)` for one; lower runs first |
 /// | `before_all`, `after_all` | around a converge of all modules, with an order as above; for global hooks only |
-/// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | at times: five fields, or six with seconds first |
+/// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | on a cron schedule: five fields, or six with seconds first |
 /// | `kubernetes(…)` | when cluster objects change |
-/// | `validating(…)`, `mutating(…)`, `conversion(…)` | when the API server asks; modules only |
+/// | `validating(…)`, `mutating(…)`, `conversion(…)` | when the API server calls the webhook; modules only |
 ///
-/// and options of the hook: `name = "…"` (the name of the function otherwise), `queue = "…"`, `allow_failure`,
+/// and options of the hook: `name = "…"` (default: the name of the function), `queue = "…"`, `allow_failure`,
 /// `rate_limit(min_interval_ms = 1000, burst = 3)`.
 ///
-/// In `kubernetes(…)`: `name`, `api_version` and `kind`, which must be there; `names("a", "b")`;
-/// `labels("app" = "x", "tier" != "db", "zone" in ("a", "b"), "zone" not_in ("c"), "team" exists, "old" absent)`;
+/// In `kubernetes(…)`: `name`, `api_version` and `kind`, which are required; `names("a", "b")`; `labels("app" = "x",
+/// "tier" != "db", "zone" in ("a", "b"), "zone" not_in ("c"), "team" exists, "old" absent)`;
 /// `field_selector("status.phase" = "Running")`; one projection of `fields("/metadata/name", "/data")`, `jq = "…"` and
-/// `filter` (the function with `#[filter]`); `events(added, modified, deleted)` (all without it, none with `events()`);
-/// `synchronization = false`, `wait = false`, `keep_full_objects`, `group = "…"`, `include_snapshots_from("other")`.
-/// A module sees all namespaces, or those that `namespaces("a", "b")` and `namespace_labels("team" exists)` both select.
+/// `filter` (the function with `#[filter]`); `events(added, modified, deleted)` (default: all; none with `events()`);
+/// `synchronization = false`, `wait = false`, `keep_full_objects`, `group = "…"`, `include_snapshots_from("other")`. A
+/// module sees all namespaces, or those that `namespaces("a", "b")` and `namespace_labels("team" exists)` both select.
 ///
 /// In `validating(…)` and `mutating(…)`: `name = "replicas.example.com"` and at least one
 /// `rule(api_version = "apps/v1", resources("deployments"), operations("CREATE", "UPDATE"))`; `labels(…)`,
 /// `namespace_labels(…)`, `condition("name" = "CEL")`, `ignore_failure`, `timeout_seconds = 10`.
 ///
-/// In `conversion(…)`: `crd = "baskets.example.com"` and `steps("v1" -> "v2", "v2" -> "v1")`; `name` (that of the CRD otherwise).
+/// In `conversion(…)`: `crd = "baskets.example.com"` and `steps("v1" -> "v2", "v2" -> "v1")`; `name` (default: the name
+/// of the CRD).
 ///
 /// ```ignore
 /// #[hook(name = "password", before_helm, order = 10, kubernetes(
@@ -49,15 +51,16 @@ pub fn hook(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::hook(attribute.into(), item.into()))
 }
 
-/// Makes a function the judge of settings: `fn(settings: T) -> Verdict`, where `T` is read from the settings. Settings
-/// that do not fit are rejected with the place. At most one in a component.
+/// Makes a function the settings validator: `fn(settings: T) -> Verdict`, where `T` is read from the settings. Settings
+/// that do not match `T` are rejected with the location of the mismatch. At most one in a component.
 #[proc_macro_attribute]
 pub fn check_settings(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::check_settings(&attribute.into(), item.into()))
 }
 
-/// Makes a function decide whether its module runs: `fn(values: T) -> Result<Decision>`, where `T` is read from the values,
-/// `global` among them. An error, or values that do not fit, leave the module as it is. At most one in a component.
+/// Makes a function decide whether its module runs: `fn(values: T) -> Result<Decision>`, where `T` is read from the
+/// values, `global` among them. An error, or values that do not match `T`, leave the module as it is. At most one in a
+/// component.
 #[proc_macro_attribute]
 pub fn check_enabled(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::check_enabled(&attribute.into(), item.into()))
@@ -70,8 +73,8 @@ pub fn filter(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::filter(&attribute.into(), item.into()))
 }
 
-/// Makes a function the judge of health: `fn(object: T) -> Option<Health>`; `None` where it has no opinion. At most one
-/// in a component.
+/// Makes a function the health check: `fn(object: T) -> Option<Health>`; `None` for objects that it does not handle. At
+/// most one in a component.
 #[proc_macro_attribute]
 pub fn assess_health(attribute: TokenStream, item: TokenStream) -> TokenStream {
     finish(expand::assess_health(&attribute.into(), item.into()))

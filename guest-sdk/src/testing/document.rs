@@ -102,5 +102,5 @@ fn whole_document() -> ValuesError {
 }
 
 fn not_a_container(pointer: &str) -> ValuesError {
-    ValuesError::BadPath(format!("`{pointer}`: something on the way is neither object nor array"))
+    ValuesError::BadPath(format!("`{pointer}`: a parent is not an object or an array"))
 }

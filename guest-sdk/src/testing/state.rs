@@ -129,7 +129,10 @@ impl State {
     }
 
     pub(crate) fn counter_add(&mut self, name: &str, value: f64, labels: &[(String, String)]) {
-        assert!(value.is_finite() && value >= 0.0, "a counter cannot be changed by {value}: the host ends such a run");
+        assert!(
+            value.is_finite() && value >= 0.0,
+            "a counter cannot be changed by {value}: the host would abort the run"
+        );
         self.measure(MeasurementKind::CounterAdd, name, value, labels);
     }
 

@@ -333,7 +333,7 @@ fn every_character_of_a_password_is_as_likely() {
 }
 
 #[test]
-#[should_panic(expected = "the host ends such a run")]
+#[should_panic(expected = "the host would abort the run")]
 fn a_counter_cannot_be_lowered() {
     let _ = TestContext::builder().run(|ctx| {
         ctx.metrics().counter_add("a", -1.0, &[]);

@@ -8,21 +8,21 @@ use crate::webhook::{Admission, Allowed, Answer};
 use crate::{Error, Result, Trigger};
 
 impl TestContext {
-    /// The API server asks the validating binding of this name.
+    /// The API server calls the validating binding of this name.
     #[must_use]
     pub fn validating(mut self, binding: impl Into<String>, request: &Admission) -> Self {
         self.state.request = json!(request);
         self.trigger(Trigger::Validating(binding.into()))
     }
 
-    /// The API server asks the mutating binding of this name.
+    /// The API server calls the mutating binding of this name.
     #[must_use]
     pub fn mutating(mut self, binding: impl Into<String>, request: &Admission) -> Self {
         self.state.request = json!(request);
         self.trigger(Trigger::Mutating(binding.into()))
     }
 
-    /// The API server asks the conversion binding of this name for these objects in `<group>/<version>`.
+    /// The API server calls the conversion binding of this name for these objects in `<group>/<version>`.
     #[must_use]
     pub fn conversion(mut self, binding: impl Into<String>, objects: &[Value], api_version: &str) -> Self {
         self.state.request = json!({"desiredAPIVersion": api_version, "objects": objects});
@@ -47,7 +47,7 @@ impl Outcome {
     /// The objects as the hook left them: all of a conversion, the one of a request that it allowed, none otherwise.
     ///
     /// # Panics
-    /// If the run failed or was no webhook run.
+    /// If the run failed or was not a webhook run.
     #[track_caller]
     pub fn objects(&self) -> Vec<Value> {
         let parse = |text: &String| serde_json::from_str(text).expect("this crate wrote it");
@@ -64,7 +64,7 @@ impl Outcome {
     fn answer(&self) -> &Answer {
         match (&self.result, &self.answer) {
             (Ok(()), Some(answer)) => answer,
-            (result, _) => panic_with(&format!("the hook has no answer; it returned {result:?}")),
+            (result, _) => panic_with(&format!("the hook did not respond; it returned {result:?}")),
         }
     }
 }
@@ -75,5 +75,5 @@ pub(super) fn check(state: &State, values_before: &Value) -> Result<()> {
     if state.request.is_null() || (pure && state.answers.len() == 1) {
         return Ok(());
     }
-    Err(Error::new("HookBadOutput", "a webhook run answers once, asks for no operation and changes no values"))
+    Err(Error::new("HookBadOutput", "a webhook run must respond once and cannot request operations or change values"))
 }

@@ -100,10 +100,10 @@ impl MalformedApplication {
     pub fn failure(&self) -> Failure {
         let hint = match self.reason {
             "BadName" => format!(
-                "make it anew with another name: up to {} lower-case letters, digits and '-'",
+                "recreate it with another name: up to {} lower-case letters, digits and '-'",
                 ApplicationId::NAME_MAX
             ),
-            _ => "correct what the message says".to_owned(),
+            _ => "fix the field named in the message".to_owned(),
         };
         Failure::new(self.reason, &self.why).hint(hint)
     }
@@ -127,7 +127,7 @@ impl Cluster {
         self.forget_kinds();
         outcome.unwrap_or_else(|_| {
             Err(Error::Malformed {
-                object: "definitions of custom resources".to_owned(),
+                object: "CRDs".to_owned(),
                 why: format!("not established after {ESTABLISH_WAIT:?}"),
             })
         })
@@ -227,7 +227,7 @@ fn desired(application: &Application) -> Desired {
         ..Desired::default()
     });
     if spec.update.as_ref().is_some_and(|update| update.mode != UpdateMode::Manual) {
-        let failure = Failure::new("UpdatesAreManual", "new versions are never taken automatically")
+        let failure = Failure::new("UpdatesAreManual", "new versions are never installed automatically")
             .hint("change spec.packageVersion to update");
         desired.refused.push(RefusedRequest { place: "spec.update".to_owned(), failure });
     }

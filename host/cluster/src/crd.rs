@@ -59,7 +59,7 @@ fn health(_: &mut SchemaGenerator) -> Schema {
     }})
 }
 
-/// What a user wants of an application.
+/// The desired state of an application: an installed instance of a package.
 #[derive(CustomResource, Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -91,10 +91,10 @@ fn health(_: &mut SchemaGenerator) -> Schema {
 // Grants are given by package and repository, and the release is that of one package.
 #[schemars(extend("x-kubernetes-validations" = [{
     "rule": "self.packageName == oldSelf.packageName",
-    "fieldPath": ".packageName", "message": "the field is immutable: make another Application",
+    "fieldPath": ".packageName", "message": "the field is immutable: create another Application",
 }, {
     "rule": "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')",
-    "fieldPath": ".packageRepositoryName", "message": "the field is immutable: change the PackageRepository, or make another Application",
+    "fieldPath": ".packageRepositoryName", "message": "the field is immutable: change the PackageRepository, or create another Application",
 }]))]
 pub struct ApplicationSpec {
     /// Name of the package.
@@ -103,34 +103,35 @@ pub struct ApplicationSpec {
     /// Version of the package, with or without a leading `v`.
     #[schemars(length(min = 1, max = 128))]
     pub package_version: String,
-    /// Repository that has the package; `local`, the folders of the operator, if absent.
+    /// PackageRepository that provides the package. Defaults to `local`, the operator's package folders.
     #[schemars(length(min = 1, max = 253))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_repository_name: Option<String>,
-    /// Channel that the version was taken from; for information.
+    /// Release channel that the version came from. Informational only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_channel: Option<String>,
     /// Settings of the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub settings: Option<Value>,
-    /// Secrets and ConfigMaps of the namespace that hold settings. They are merged in order, beneath `settings`.
+    /// Secrets and ConfigMaps in the same namespace that hold settings. They are merged in order; `settings` takes
+    /// precedence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = barbless_domain::settings_from::SOURCES_MAX))]
     pub settings_from: Vec<SettingsReference>,
-    /// Leave resources alone.
+    /// Maintenance mode. Stops reconciliation of the application's objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
-    /// Replicas and resources of workloads, over those of the package.
+    /// Overrides for the replicas and container resources of the package's workloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["kind", "name"]))]
     pub resource_requests: Vec<ResourceRequest>,
-    /// How new versions are taken.
+    /// Automatic update policy. Has no effect: change `packageVersion` to update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<Update>,
 }
 
-/// A kind of maintenance.
+/// A maintenance mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Maintenance {
     /// Objects are not reconciled; hooks keep running.
@@ -146,13 +147,13 @@ pub enum Maintenance {
 pub struct ResourceRequest {
     /// Kind of the workload.
     pub kind: WorkloadKind,
-    /// Its name.
+    /// Name of the workload.
     pub name: String,
-    /// Its replicas.
+    /// Number of replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub replicas: Option<i32>,
-    /// Its containers.
+    /// Resource overrides by container.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerResources>,
 }
@@ -181,22 +182,22 @@ pub struct ContainerResources {
     pub resources: Value,
 }
 
-/// How new versions are taken.
+/// An automatic update policy.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Update {
-    /// Which new versions are taken by themselves.
+    /// Which new versions are installed automatically.
     #[serde(default)]
     pub mode: UpdateMode,
-    /// When; at any time if empty.
+    /// Update windows. Empty means any time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub windows: Vec<UpdateWindow>,
-    /// Alerts that stop an update.
+    /// Alerts that block an update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block_on_alerts: Option<BlockOnAlerts>,
 }
 
-/// Which new versions are taken by themselves.
+/// Which new versions are installed automatically.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum UpdateMode {
     /// Patch versions.
@@ -208,10 +209,10 @@ pub enum UpdateMode {
     Manual,
 }
 
-/// Hours at which updates happen.
+/// A time window for updates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UpdateWindow {
-    /// Begin, `HH:MM` in UTC.
+    /// Start, `HH:MM` in UTC.
     #[schemars(regex(pattern = r"^(?:\d|[01]\d|2[0-3]):[0-5]\d$"))]
     pub from: String,
     /// End, `HH:MM` in UTC.
@@ -235,13 +236,13 @@ pub enum Day {
     Sun,
 }
 
-/// Alerts that stop an update.
+/// Alerts that block an update.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlockOnAlerts {
-    /// Whether alerts stop it.
+    /// Whether alerts block updates.
     #[serde(default)]
     pub enabled: bool,
-    /// Alerts up to this severity do; 0 is the worst.
+    /// Alerts up to this severity level block updates; 0 is the most severe.
     #[serde(default = "BlockOnAlerts::default_severity")]
     #[schemars(range(min = 0, max = 9))]
     pub severity: i32,
@@ -253,46 +254,46 @@ impl BlockOnAlerts {
     }
 }
 
-/// What has become of an application.
+/// The observed state of an application.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApplicationStatus {
-    /// Generation of the object that this is about.
+    /// The generation that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// In detail.
+    /// Conditions of the application.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
-    /// What is applied.
+    /// The applied package version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_version: Option<CurrentVersion>,
-    /// The effective settings of what is applied.
+    /// The effective settings that were last applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // Atomic: server-side apply turns a granular map whose last key is removed into null, which is refused.
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub last_applied_configuration: Option<Value>,
-    /// In words.
+    /// A human-readable summary of the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
-    /// How the last apply, rollback or removal goes on, or ended.
+    /// Progress or result of the last apply, rollback or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "tracking")]
     pub tracking: Option<Value>,
-    /// Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown.
+    /// Health of the application's objects, worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "health")]
     pub health: Option<barbless_domain::health::ApplicationHealth>,
-    /// Where users find it.
+    /// URLs of the application.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub urls: Vec<Url>,
-    /// How far a deletion has come; another process goes on there.
+    /// The current step of a deletion, from which a restarted operator or a new leader resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_step: Option<String>,
-    /// How far a suspension has come that has not ended; another process goes on there.
+    /// The current step of an unfinished suspension, from which a restarted operator or a new leader resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspension_step: Option<String>,
-    /// The last runs of hooks when the status changed last, the oldest first.
+    /// The most recent hook runs as of the last status change, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recent_runs: Vec<RecentRun>,
 }
@@ -301,15 +302,15 @@ pub struct ApplicationStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RecentRun {
-    /// Its number, for `barbless runs` and `barbless logs`.
+    /// Run ID, for `barbless runs` and `barbless logs`.
     pub id: i64,
-    /// The hook.
+    /// Name of the hook.
     pub hook: String,
-    /// Why it ran.
+    /// The binding that triggered the run.
     pub binding: String,
     /// `Succeeded`, or the reason of its failure.
     pub result: String,
-    /// When it began, RFC 3339.
+    /// When the run started, RFC 3339.
     pub start_time: String,
 }
 
@@ -317,61 +318,61 @@ pub struct RecentRun {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Which.
+    /// Type of the condition.
     #[serde(rename = "type")]
     pub kind: String,
     /// True, False or Unknown.
     pub status: String,
-    /// Stable reason.
+    /// Stable reason code in CamelCase.
     #[serde(default)]
     pub reason: String,
-    /// For users.
+    /// Human-readable details.
     #[serde(default)]
     pub message: String,
-    /// When the status changed last, RFC 3339.
+    /// When the status last changed, RFC 3339.
     #[serde(default)]
     pub last_transition_time: String,
-    /// Generation that it is about.
+    /// The generation that this condition describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 }
 
-/// What is applied.
+/// The applied package version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CurrentVersion {
-    /// Version.
+    /// Package version.
     #[serde(default)]
     pub version: String,
-    /// Channel.
+    /// Release channel.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub channel: String,
 }
 
-/// The state in words.
+/// A human-readable summary of the state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Summary {
     /// One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
     #[serde(default)]
     pub state: String,
-    /// Why.
+    /// The reason for the state.
     #[serde(default)]
     pub message: String,
-    /// What to do.
+    /// Suggested next step.
     #[serde(default)]
     pub tip: String,
 }
 
-/// An address of an application.
+/// A URL of an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Url {
-    /// The address.
+    /// The URL.
     pub url: String,
-    /// What is there.
+    /// What the URL serves.
     #[serde(default)]
     pub description: String,
 }
 
-/// Which version of which package of which repository.
+/// Identifies one version of a package in a repository.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -414,14 +415,14 @@ pub struct ApplicationPackageVersionSpec {
     pub package_version: String,
 }
 
-/// What is known about a version of a package.
+/// The observed state of a package version.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApplicationPackageVersionStatus {
-    /// Generation of the object that this is about.
+    /// The generation that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Where the metadata was read.
+    /// The bundle that the metadata was read from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<Bundle>,
     /// Descriptions, requirements, licensing, changelog.
@@ -432,14 +433,14 @@ pub struct ApplicationPackageVersionStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub package_schemas: Option<Value>,
-    /// In detail.
+    /// Conditions of the package version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
-    /// Applications of this version.
+    /// Applications that use this version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub used_by: Vec<UsedBy>,
-    /// How many they are.
+    /// Number of Applications that use this version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_by_count: Option<i64>,
 }
@@ -449,7 +450,7 @@ pub struct ApplicationPackageVersionStatus {
 pub struct Bundle {
     /// Address of its registry, or `local`.
     pub repository: String,
-    /// Digest of its manifest in the registry. This is what is installed, wherever the tag moves.
+    /// Digest of its manifest in the registry. This is what is installed, even if the tag moves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
 }
@@ -457,13 +458,13 @@ pub struct Bundle {
 /// An application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UsedBy {
-    /// Its namespace.
+    /// Namespace of the Application.
     pub namespace: String,
-    /// Its name.
+    /// Name of the Application.
     pub name: String,
 }
 
-/// A package has nothing that a user wants of it: it is gathered from its versions.
+/// The spec is empty: the operator derives an ApplicationPackage from its versions.
 #[derive(CustomResource, Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -477,11 +478,11 @@ pub struct UsedBy {
 )]
 pub struct ApplicationPackageSpec {}
 
-/// Where a package is and what uses it.
+/// The repositories that provide a package and the Applications that use it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApplicationPackageStatus {
-    /// Repositories that have it.
+    /// Repositories that provide the package.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub available_repositories: Vec<String>,
     /// Versions by repository and release channel.
@@ -491,12 +492,12 @@ pub struct ApplicationPackageStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub instances: Option<Value>,
-    /// How many they are.
+    /// Number of Applications that use the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instances_overall: Option<i64>,
 }
 
-/// Where packages come from.
+/// An OCI registry that provides packages.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -518,7 +519,7 @@ pub struct ApplicationPackageStatus {
 pub struct PackageRepositorySpec {
     /// The registry.
     pub registry: Registry,
-    /// How often it is looked through.
+    /// How often the registry is scanned.
     #[serde(default = "PackageRepositorySpec::default_interval")]
     #[schemars(regex(pattern = r"^(\d+h)?(\d+m)?(\d+s)?$"))]
     pub scan_interval: String,
@@ -534,32 +535,32 @@ impl PackageRepositorySpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Registry {
-    /// Its address and path.
+    /// Registry address and path: `HOST[:PORT]/PATH`.
     pub repo: String,
     /// HTTP or HTTPS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheme: Option<Scheme>,
-    /// Credentials as in a docker configuration, in base64.
+    /// Credentials as a base64-encoded Docker configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub docker_cfg: Option<String>,
-    /// Certificate of its authority, PEM.
+    /// CA certificate of the registry, in PEM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca: Option<String>,
-    /// Name to log in with.
+    /// Username for the registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<String>,
-    /// Password to log in with.
+    /// Password for the registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// Namespaces in which templates get the credentials, for image pull secrets; `*` matches any text.
+    /// Namespaces in which templates get the credentials, for image pull secrets; `*` is a wildcard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub share_credentials_with: Vec<String>,
 }
 
-/// A scheme of addresses.
+/// A URL scheme.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Scheme {
-    /// In the clear.
+    /// Plain HTTP.
     #[serde(rename = "HTTP", alias = "http")]
     Http,
     /// Over TLS.
@@ -567,29 +568,29 @@ pub enum Scheme {
     Https,
 }
 
-/// What was found in a repository.
+/// The result of the last scan of a repository.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PackageRepositoryStatus {
-    /// Generation that was scanned last.
+    /// The generation that was last scanned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// `Active`, or `Error` if the registry could not be listed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub phase: String,
-    /// When it was looked through last, RFC 3339.
+    /// Time of the last scan, RFC 3339.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub sync_time: String,
-    /// Packages that it has.
+    /// Packages in the repository.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<RepositoryPackage>,
-    /// How many they are.
+    /// Number of packages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packages_count: Option<i64>,
-    /// For users.
+    /// Human-readable details.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// In detail.
+    /// Conditions of the repository.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -598,17 +599,17 @@ pub struct PackageRepositoryStatus {
 /// A package of a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RepositoryPackage {
-    /// Its name.
+    /// Name of the package.
     pub name: String,
     /// Versions by release channel.
     #[serde(rename = "releaseChannels", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub release_channels: BTreeMap<String, String>,
-    /// Its type.
+    /// Type of the package.
     #[serde(rename = "type", default)]
     pub kind: String,
 }
 
-/// The definitions of the custom resources, as JSON.
+/// The CRDs, as JSON.
 #[must_use]
 pub fn crds() -> Vec<Value> {
     let mut application = definition(&Application::crd());
@@ -619,16 +620,16 @@ pub fn crds() -> Vec<Value> {
             "x-kubernetes-validations".to_owned(),
             json!([
                 {"rule": format!("self.metadata.name.size() <= {most}"),
-                 "message": format!("the name of an Application has {most} characters at most")},
+                 "message": format!("the name of an Application must be at most {most} characters")},
                 {"rule": "!self.metadata.name.contains('.')",
-                 "message": "the name of an Application has no dots"},
+                 "message": "the name of an Application must not contain dots"},
             ]),
         );
     }
     let mut repository = definition(&PackageRepository::crd());
     repository["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = json!([
-        {"rule": "self.metadata.name != 'local'", "message": "the name 'local' stands for the folders of the operator"},
-        {"rule": "self.metadata.name.size() <= 63", "message": "the name is a label value: 63 characters at most"},
+        {"rule": "self.metadata.name != 'local'", "message": "the name 'local' is reserved for the operator's folders"},
+        {"rule": "self.metadata.name.size() <= 63", "message": "the name is a label value: at most 63 characters"},
     ]);
     let mut config = definition(&ModuleConfig::crd());
     config["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = json!([

@@ -18,7 +18,7 @@ pub enum Error {
     #[error("{0}")]
     Api(Box<ApiError>),
     /// The API server did not answer, or not in its language.
-    #[error("cannot {action} {object}: the API server did not answer")]
+    #[error("cannot {action} {object}: the API server did not respond")]
     Unreachable {
         /// What was tried.
         action: &'static str,
@@ -28,7 +28,7 @@ pub enum Error {
         source: Box<kube::Error>,
     },
     /// The API server took a request and did not answer in time. It may have been carried out.
-    #[error("cannot {action} {object}: the API server did not answer within {} s", waited.as_secs())]
+    #[error("cannot {action} {object}: the API server did not respond within {} s", waited.as_secs())]
     TimedOut {
         /// What was tried.
         action: &'static str,
@@ -56,7 +56,7 @@ pub enum Error {
         why: String,
     },
     /// Another writer won each of several races.
-    #[error("cannot {action} {object}: another writer changed it {attempts} times meanwhile")]
+    #[error("cannot {action} {object}: another writer changed it {attempts} times concurrently")]
     Contended {
         /// What was tried.
         action: &'static str,

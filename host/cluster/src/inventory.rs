@@ -272,7 +272,7 @@ impl Cluster {
                 Ok(found) => found,
                 Err(error) => {
                     let text =
-                        format!("orphan resources of kind {kind} ({version}) were not looked for: {}", error.chain());
+                        format!("orphan resources of kind {kind} ({version}) were not searched for: {}", error.chain());
                     report.say(PurgeLevel::Error, application, text);
                     continue;
                 }
@@ -341,7 +341,7 @@ impl Cluster {
                 continue;
             }
             if is_protected(&object) {
-                let text = format!("orphan {target} stays: its resource policy keeps it");
+                let text = format!("orphan {target} was not deleted: its resource policy keeps it");
                 report.say(PurgeLevel::Info, application, text);
                 continue;
             }

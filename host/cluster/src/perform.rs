@@ -194,7 +194,7 @@ fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresourc
         Refusal::bad("BadOperation", format_args!("{what} is {is:?} in the object and {expected:?} in the operation"))
     };
     let Some(map) = object.as_object_mut() else {
-        return Err(Refusal::bad("BadOperation", "the object is no map"));
+        return Err(Refusal::bad("BadOperation", "the object is not a map"));
     };
     let api_version = target.gvk.api_version();
     let (api_version, kind) = match part {
@@ -213,7 +213,7 @@ fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresourc
     }
     let metadata = map.entry("metadata").or_insert_with(|| Value::Object(Map::new()));
     let Some(metadata) = metadata.as_object_mut() else {
-        return Err(Refusal::bad("BadOperation", "metadata is no map"));
+        return Err(Refusal::bad("BadOperation", "metadata is not a map"));
     };
     for (field, expected) in [("name", target.name.as_str()), ("namespace", target.namespace.as_str())] {
         match metadata.get(field).and_then(Value::as_str) {
@@ -444,7 +444,7 @@ impl Work<'_> {
         let owners = match object.pointer(POINTER) {
             None | Some(Value::Null) => return Ok(()),
             Some(Value::Array(owners)) => owners,
-            Some(_) => return Err(Refusal::bad("BadOperation", "metadata.ownerReferences is no list")),
+            Some(_) => return Err(Refusal::bad("BadOperation", "metadata.ownerReferences is not a list")),
         };
         if owners.len() > OWNERS_PER_OBJECT {
             return Err(Refusal::bad("BadOperation", format_args!("more than {OWNERS_PER_OBJECT} owner references")));
@@ -477,7 +477,7 @@ impl Work<'_> {
         let found = self.cluster.get_in(&Target { resource: &resource, object: &reference }).await?;
         let Some(found) = found else { return Err(bad("it does not exist in this namespace".to_owned())) };
         if metadata(&found, "uid") != Some(text("uid")) {
-            return Err(bad("it has another uid".to_owned()));
+            return Err(bad("it has a different UID".to_owned()));
         }
         match label(&found, INSTANCE_LABEL) {
             Some(other) if other != self.application.label() => {
@@ -504,7 +504,7 @@ fn lost_race(target: &ObjectRef) -> Refusal {
         object: target.to_string(),
         code: 409,
         reason: "Conflict".to_owned(),
-        message: "the object came or went meanwhile".to_owned(),
+        message: "the object was created or deleted concurrently".to_owned(),
         causes: Vec::new(),
         in_doubt: false,
     })))

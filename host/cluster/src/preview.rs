@@ -64,7 +64,7 @@ async fn dry(request: Request<Body>) -> Result<Request<Body>, kube::Error> {
         true => json!({"apiVersion": "v1", "kind": "DeleteOptions"}),
         false => serde_json::from_slice(&bytes).map_err(kube::Error::SerdeError)?,
     };
-    let map = options.as_object_mut().ok_or_else(|| refused("the options of a deletion are no map"))?;
+    let map = options.as_object_mut().ok_or_else(|| refused("the delete options are not a map"))?;
     map.insert("dryRun".to_owned(), json!(["All"]));
     let body = serde_json::to_vec(&options).map_err(kube::Error::SerdeError)?;
     parts.headers.remove(http::header::CONTENT_LENGTH);
@@ -429,7 +429,7 @@ impl Look<'_> {
             }
             // A dry run does not make the namespace that an earlier step makes.
             error if seen.before.is_none() && error.code() == Some(404) && !target.namespace.is_empty() => {
-                Outlook::Untried(format!("namespace {:?} is not there yet", target.namespace))
+                Outlook::Untried(format!("namespace {:?} does not exist yet", target.namespace))
             }
             error => refused(&error),
         };
@@ -457,7 +457,7 @@ impl Look<'_> {
                 if let Some(owner) = foreign_owner(self.application, &hook.target, &live, of_helm) {
                     seen.outlook = not_ours(&hook.target, &owner);
                 } else {
-                    seen.outlook = Outlook::Recreated("what an earlier run left is deleted first".to_owned());
+                    seen.outlook = Outlook::Recreated("the object from an earlier run is deleted first".to_owned());
                 }
                 seen.before = Some(live);
             }
@@ -492,7 +492,7 @@ impl Look<'_> {
                 }
                 seen.before = Some(live);
             }
-            Live::Absent(_) => seen.outlook = gone("it is gone already"),
+            Live::Absent(_) => seen.outlook = gone("it is already deleted"),
             Live::NotServed => seen.outlook = gone("the cluster no longer serves its kind"),
         }
         Ok(seen)
@@ -531,6 +531,6 @@ fn refused(error: &Error) -> Outlook {
 fn not_ours(target: &ObjectRef, owner: &str) -> Outlook {
     Outlook::Refused {
         reason: "ObjectNotOwned".to_owned(),
-        message: format!("{target} is there already and is not ours: {owner}"),
+        message: format!("{target} already exists and is not managed by this release: {owner}"),
     }
 }

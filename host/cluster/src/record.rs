@@ -307,7 +307,7 @@ impl Record {
         tracing::warn!(
             %application,
             bytes = payload.len(),
-            "the release record has no room for what hooks set in the values: a restart forgets it"
+            "the values set by hooks do not fit in the release record and will be lost on restart"
         );
         self.patches = Patches::default();
         self.packed()
@@ -349,7 +349,7 @@ pub enum RecordError {
         revision: u32,
     },
     /// Another process took this one for dead and went on without it.
-    #[error("revision {revision} of release {application} is no longer ours: {}", now_of(by.as_ref()))]
+    #[error("revision {revision} of release {application} is no longer held by this process: {}", now_of(by.as_ref()))]
     TakenOver {
         /// The application.
         application: ApplicationId,
@@ -359,7 +359,7 @@ pub enum RecordError {
         by: Option<String>,
     },
     /// There is a Secret or ConfigMap of this name that is no release record.
-    #[error("{object} is in the way: it is no release record of {application}")]
+    #[error("{object} already exists and is not a release record of {application}")]
     Occupied {
         /// The application.
         application: ApplicationId,
@@ -367,7 +367,7 @@ pub enum RecordError {
         object: Box<ObjectRef>,
     },
     /// The manifests do not fit into a Secret.
-    #[error("the release record has {bytes} bytes, and {RECORD_BYTES} are possible; the largest parts are {largest}")]
+    #[error("the release record has {bytes} bytes, over the limit of {RECORD_BYTES}; the largest parts are {largest}")]
     TooLarge {
         /// Size of the payload.
         bytes: usize,
@@ -377,7 +377,7 @@ pub enum RecordError {
 }
 
 fn now_of(by: Option<&String>) -> String {
-    by.map_or_else(|| "another process took it for dead".to_owned(), |by| format!("{by} has it"))
+    by.map_or_else(|| "another process marked it as abandoned".to_owned(), |by| format!("{by} holds it"))
 }
 
 impl RecordError {
@@ -404,8 +404,8 @@ impl RecordError {
                 "annotate the application with packages.deckhouse.io/take-over: \"true\", remove the release with \
                      Helm, or choose another name",
             ),
-            Self::TakenOver { .. } => Some("nothing: the other process goes on"),
-            Self::Occupied { .. } => Some("delete this object, or put its labels back"),
+            Self::TakenOver { .. } => Some("no action is needed: the other process continues"),
+            Self::Occupied { .. } => Some("delete this object, or restore its labels"),
             Self::TooLarge { .. } => Some("split the package, or keep large data out of its templates"),
         }
     }

@@ -195,16 +195,16 @@ impl fmt::Display for Progress {
             Self::Applied { target, change } => write!(f, "{target} {change}"),
             Self::Waiting { target, why } => write!(f, "{target} is not ready: {why}"),
             Self::Ready { target } => write!(f, "{target} is ready"),
-            Self::PodFailing(trouble) => write!(f, "{} has trouble: {trouble}", trouble.workload),
-            Self::HookStarted { target, event } => write!(f, "{} hook {target} begins", event.as_str()),
+            Self::PodFailing(trouble) => write!(f, "{} has failing Pods: {trouble}", trouble.workload),
+            Self::HookStarted { target, event } => write!(f, "{} hook {target} started", event.as_str()),
             Self::HookSucceeded { target, event } => write!(f, "{} hook {target} succeeded", event.as_str()),
             Self::HookFailed { target, event, why } => write!(f, "{} hook {target} failed: {why}", event.as_str()),
             Self::Deleting { target } => write!(f, "{target} is being deleted"),
             Self::Gone { target } => write!(f, "{target} is gone"),
-            Self::Left { target, why } => write!(f, "{target} is left: {why}"),
+            Self::Left { target, why } => write!(f, "{target} is skipped: {why}"),
             Self::Settled { target, fields, taken } => {
-                let what = if *taken { "taken or left by rule" } else { "left to their managers" };
-                write!(f, "{target}: fields in conflict are {what}:")?;
+                let what = if *taken { "overwritten or yielded by rule" } else { "left to their managers" };
+                write!(f, "{target}: conflicting fields are {what}:")?;
                 for (index, ConflictingField { manager, field }) in fields.iter().enumerate() {
                     let comma = if index > 0 { "," } else { "" };
                     write!(f, "{comma} {field} ({manager})")?;
@@ -266,7 +266,7 @@ pub enum ReleaseError {
         source: UnsafeDefinition,
     },
     /// A request failed.
-    #[error("the release could not be carried out")]
+    #[error("the release could not be applied")]
     Request(#[from] Error),
     /// An object will not become ready by itself.
     #[error("{target} failed: {why}")]
@@ -337,12 +337,13 @@ impl ReleaseError {
                 Some("remove or rename these objects, or label them as this application's to adopt them")
             }
             Self::FieldConflict { .. } => Some(
-                "let the other manager give up the fields, leave them out of the templates, or decide with the annotation \
-                     packages.deckhouse.io/field-conflicts of the Application (docs/operating/releases.md)",
+                "have the other field manager release the fields, remove them from the templates, or resolve the \
+                 conflict with the annotation packages.deckhouse.io/field-conflicts of the Application \
+                 (docs/operating/releases.md)",
             ),
             Self::Immutable { .. } => Some(
-                "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and made \
-                 anew, or give it another name",
+                "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and \
+                 recreated, or give it another name",
             ),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),
@@ -393,7 +394,7 @@ struct TimedOut<'a> {
 impl fmt::Display for TimedOut<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.pending.is_empty() {
-            return write!(f, "the API server did not answer in time: {:?} have passed", self.after);
+            return write!(f, "the API server did not respond within {:?}", self.after);
         }
         write!(f, "not ready after {:?}: ", self.after)?;
         for (index, (target, why)) in self.pending.iter().enumerate() {
@@ -412,7 +413,7 @@ struct StillThere<'a> {
 
 impl fmt::Display for StillThere<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "still there after {:?}: ", self.after)?;
+        write!(f, "still present after {:?}: ", self.after)?;
         for (index, Remaining { target, finalizers }) in self.remaining.iter().enumerate() {
             let comma = if index > 0 { "; " } else { "" };
             write!(f, "{comma}{target}")?;

@@ -59,7 +59,7 @@ impl Target<'_> {
 pub(crate) fn check_segment(part: &str) -> Result<(), &'static str> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':' | '@' | '+' | '=');
     if part == "." || part == ".." || part.len() > 253 || !part.chars().all(plain) {
-        return Err("the name has characters that no object has");
+        return Err("the name contains invalid characters");
     }
     Ok(())
 }

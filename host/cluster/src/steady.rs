@@ -89,7 +89,7 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
         }
         left -= 1;
         let told = answer.as_ref().ok().and_then(retry_after);
-        tracing::debug!(method = %parts.method, path = parts.uri.path(), ?meaning, "the API server is asked again");
+        tracing::debug!(method = %parts.method, path = parts.uri.path(), ?meaning, "retrying the API request");
         let pause = backoff.next_backoff();
         match told {
             Some(told) => tokio::time::sleep(told).await,

@@ -165,7 +165,7 @@ async fn step(cluster: &Cluster, spec: &WatchSpec, state: State) -> (State, Opti
                 {
                     let event = Observation::Failed {
                         reason: "ScopeMismatch".to_owned(),
-                        message: format!("{} is cluster-scoped, and a namespace was asked for", spec.gvk),
+                        message: format!("{} is cluster-scoped, but a namespace was specified", spec.gvk),
                     };
                     (State::Resolving { pause: UNSERVED_PAUSE_MAX }, Some(event))
                 }

@@ -93,7 +93,7 @@ impl Gate {
         }
         let (object, old) = state();
         inner.question = Some(Question { phase, revision, name: name.to_owned(), object, old });
-        Err(ApiError::internal("a webhook has not been asked"))
+        Err(ApiError::internal("a webhook has not been called"))
     }
 
     /// What ended the last try, if that was a question.

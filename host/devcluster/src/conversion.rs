@@ -85,7 +85,7 @@ pub(crate) fn convert(definition: Arc<Stored>, api_version: &str, object: &mut V
 /// Ends a try that has left an object unconverted.
 pub(crate) fn complete() -> Result<(), ApiError> {
     match MEMO.try_with(|memo| memo.borrow().wanted.is_empty()) {
-        Ok(false) => Err(ApiError::internal("a conversion webhook has not been asked")),
+        Ok(false) => Err(ApiError::internal("a conversion webhook has not been called")),
         _ => Ok(()),
     }
 }

@@ -149,7 +149,7 @@ pub(crate) fn establish(definition: &mut Value, conflict: bool) {
         (false, false) => "InitialNamesAccepted",
     };
     let (reason, message) = if conflict {
-        ("KindConflict", "another definition of this group already uses the kind")
+        ("KindConflict", "another CRD of this group already uses the kind")
     } else {
         ("NoConflicts", "no conflicts found")
     };

@@ -132,10 +132,10 @@ pub enum Error {
         source: std::io::Error,
     },
     /// No certificate could be made.
-    #[error("cannot make a certificate for the development cluster")]
+    #[error("cannot create a certificate for the development cluster")]
     Certificate(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The cluster could not make its own first objects.
-    #[error("cannot create the first objects of the development cluster: {message}")]
+    #[error("cannot create the initial objects of the development cluster: {message}")]
     Bootstrap {
         /// What the API answered.
         message: String,
@@ -244,7 +244,7 @@ impl DevCluster {
         let task = tokio::spawn(async move {
             let serving = axum::serve(listener, router).with_graceful_shutdown(async move { until.cancelled().await });
             if let Err(error) = serving.await {
-                tracing::error!(%error, "the development API server ended");
+                tracing::error!(%error, "the development API server stopped");
             }
         });
         Server { local, certificate, stopping, task }

@@ -278,7 +278,7 @@ impl Call {
             return Err(ApiError::no_such_resource());
         }
         if target.name.is_some() && matches!(target.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy") {
-            let why = format!("nothing runs in a development cluster, so that there is no {}", target.subresource);
+            let why = format!("nothing runs in a development cluster, so there is no {}", target.subresource);
             return Err(ApiError::bad_request(why));
         }
         if !target.subresource.is_empty() && resource.subresource(&target.subresource).is_none() {

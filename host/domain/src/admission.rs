@@ -111,7 +111,8 @@ impl Review {
         {
             decision.refuse(
                 "metadata.name",
-                Failure::new("BadName", bad.to_string()).hint("names of objects are made of it"),
+                Failure::new("BadName", bad.to_string())
+                    .hint("the name is used in the names of the application's objects"),
             );
         }
         if facts.removing {
@@ -214,7 +215,7 @@ pub fn offered(id: &VersionId, has_package: bool, version: Option<&Published>) -
         None => ("PackageNotFound", format!("there is no ApplicationPackage '{}'", id.package())),
     };
     let scan = format!("kubectl annotate --overwrite packagerepository {} {SCAN_ANNOTATION}=$RANDOM", id.repository());
-    Err(Failure::new(reason, message).hint(format!("`kubectl get apv` lists versions; `{scan}` looks for new ones")))
+    Err(Failure::new(reason, message).hint(format!("`kubectl get apv` lists versions; `{scan}` scans for new ones")))
 }
 
 fn check_requirements(package: &Package, facts: &Facts, decision: &mut Decision) {

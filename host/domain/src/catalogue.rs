@@ -51,7 +51,7 @@ impl VersionId {
         names.and(dns_label("package name", package)).map_err(|bad| Failure::new("BadName", bad.to_string()))?;
         let parsed = Version::parse(version.strip_prefix('v').unwrap_or(version)).ok().filter(|_| version.len() <= 100);
         let version = parsed.ok_or_else(|| {
-            Failure::new("BadVersion", format!("{version:?} is no semantic version")).hint("for example v1.2.3")
+            Failure::new("BadVersion", format!("{version:?} is not a semantic version")).hint("for example v1.2.3")
         })?;
         Ok(Self { repository: repository.to_owned(), package: package.to_owned(), version })
     }

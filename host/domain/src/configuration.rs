@@ -130,8 +130,8 @@ impl Configuration {
             if rule.packages.is_empty() && rule.modules.is_empty() {
                 reading.refuse(&format!("/grants/{index}"), &"must name `packages` or `modules`");
             } else if of_applications && !rule.modules.is_empty() {
-                let why =
-                    "does not go with `packages`, `repositories` or `namespaces`: give modules a rule of their own";
+                let why = "cannot be combined with `packages`, `repositories` or `namespaces`: give modules a rule of \
+                     their own";
                 reading.refuse(&format!("/grants/{index}/modules"), &why);
             }
             grants.push(rule);

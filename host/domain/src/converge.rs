@@ -346,7 +346,7 @@ impl Scheduler {
             {
                 self.set_verdict(
                     id,
-                    Verdict::Disabled(vec!["it was disabled, and the next converge decides anew".to_owned()]),
+                    Verdict::Disabled(vec!["it was disabled, and the next converge evaluates it again".to_owned()]),
                 );
             }
         }

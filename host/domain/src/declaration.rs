@@ -97,13 +97,13 @@ impl Hooks {
         let mut hooks: BTreeMap<String, Hook> = BTreeMap::new();
         let count: usize = components.iter().map(|component| component.hooks.len()).sum();
         if count > HOOKS_PER_PACKAGE {
-            let message = format!("{count} hooks are more than {HOOKS_PER_PACKAGE}");
+            let message = format!("{count} hooks exceed the limit of {HOOKS_PER_PACKAGE}");
             return Err(vec![Problem::new("TooManyHooks", "hooks", "", message)]);
         }
         let hooks_of = components.iter().flat_map(|component| &component.hooks);
         let bindings: usize = hooks_of.map(|hook| hook.bindings.len()).sum();
         if bindings > BINDINGS_PER_PACKAGE {
-            let message = format!("{bindings} bindings are more than {BINDINGS_PER_PACKAGE}");
+            let message = format!("{bindings} bindings exceed the limit of {BINDINGS_PER_PACKAGE}");
             return Err(vec![Problem::new("TooManyBindings", "hooks", "", message)]);
         }
         for ComponentDeclarations { component, hooks: declared, exports_filter } in components {
@@ -158,7 +158,7 @@ impl Hooks {
                     ("is for global hooks only", "use beforeHelm or afterHelm")
                 }
                 (Stage::OnStartup | Stage::BeforeAll | Stage::AfterAll, true) | (_, false) => return None,
-                (_, true) => ("never comes: global hooks have no release", "use beforeAll or afterAll"),
+                (_, true) => ("never runs: global hooks have no release", "use beforeAll or afterAll"),
             };
             let message = format!("hook '{}': {} {why}", hook.name(), stage.as_str());
             Some(Problem::new("WrongStage", &hook.component, "", message).hint(hint))
@@ -301,7 +301,7 @@ impl Checker<'_> {
         } else if name.len() > NAME_CHARACTERS {
             "is longer than 253 characters"
         } else if !name.chars().all(plain) {
-            "may hold letters, digits, '-', '_', '.' and '/' only"
+            "may contain only letters, digits, '-', '_', '.' and '/'"
         } else {
             return;
         };
@@ -320,7 +320,7 @@ impl Checker<'_> {
             self.report("NoBindings", "bindings", "it would never run: it has no binding", hint);
         }
         if bindings.len() > BINDINGS_PER_HOOK {
-            let message = format!("{} bindings are more than {BINDINGS_PER_HOOK}", bindings.len());
+            let message = format!("{} bindings exceed the limit of {BINDINGS_PER_HOOK}", bindings.len());
             self.report("TooManyBindings", "bindings", message, None);
             return Vec::new();
         }
@@ -338,7 +338,7 @@ impl Checker<'_> {
                 Binding::Conversion(conversion) => ("conversion binding", conversion.name.as_str()),
             };
             if !seen.insert(key) {
-                let message = format!("the {} '{}' is there twice", key.0, shown(key.1));
+                let message = format!("the {} '{}' is declared twice", key.0, shown(key.1));
                 self.report("DuplicateBinding", &path, message, None);
             }
             match binding {
@@ -360,7 +360,7 @@ impl Checker<'_> {
     fn queue(&mut self, path: &str, queue: &str) {
         self.name("queue", path, queue);
         if queue.ends_with("/sync") {
-            let hint = Some("every queue has one such for its first runs");
+            let hint = Some("the suffix is reserved for the Synchronization runs of each queue");
             self.report("BadName", path, "the name of a queue cannot end with '/sync'", hint);
         }
     }
@@ -382,7 +382,7 @@ impl Checker<'_> {
             self.report("BadRateLimit", burst_path, message, None);
         }
         if min_interval_ms > INTERVAL_MS_MAX {
-            let message = format!("{min_interval_ms} ms between two runs are more than a day");
+            let message = format!("the minimum interval of {min_interval_ms} ms is longer than a day");
             self.report("BadRateLimit", interval_path, message, Some("use a schedule"));
         }
     }
@@ -408,7 +408,7 @@ impl Checker<'_> {
         self.name("kubernetes binding", &format!("{path}.name"), name);
         if let Err(error) = Gvk::parse(api_version, kind) {
             let field = if error.kind == "kind" { "kind" } else { "apiVersion" };
-            let message = format!("'{}' is no {field}: {}", shown(&error.value), error.reason);
+            let message = format!("'{}' is not a valid {field}: {}", shown(&error.value), error.reason);
             self.report("BadKind", &format!("{path}.{field}"), message, Some("for example apps/v1 and Deployment"));
         }
         self.name_selector(&format!("{path}.nameSelector"), name_selector);
@@ -432,7 +432,7 @@ impl Checker<'_> {
         let mut seen = Vec::new();
         for (index, event) in events.iter().enumerate() {
             if seen.contains(event) {
-                self.report("BadEvents", &self.item(path, index), format!("{event:?} is there twice"), None);
+                self.report("BadEvents", &self.item(path, index), format!("{event:?} is listed twice"), None);
                 break;
             }
             seen.push(*event);
@@ -451,7 +451,7 @@ impl Checker<'_> {
                 let hint = crate::package::nearest(name, snapshots).map(|nearest| format!("did you mean '{nearest}'?"));
                 self.report("UnknownBinding", path, message, hint.as_deref());
             } else if !included.insert(name) {
-                self.report("DuplicateBinding", path, format!("'{name}' is there twice"), None);
+                self.report("DuplicateBinding", path, format!("'{name}' is listed twice"), None);
             }
         }
     }
@@ -459,7 +459,12 @@ impl Checker<'_> {
     /// Whether a list is short enough.
     fn few(&mut self, path: &str, length: usize) -> bool {
         if length > SELECTORS_MAX {
-            self.report("TooManySelectors", path, format!("{length} entries are more than {SELECTORS_MAX}"), None);
+            self.report(
+                "TooManySelectors",
+                path,
+                format!("{length} entries exceed the limit of {SELECTORS_MAX}"),
+                None,
+            );
         }
         length <= SELECTORS_MAX
     }
@@ -474,10 +479,10 @@ impl Checker<'_> {
             // Names of roles may hold colons and capitals, others may not: the API server knows which.
             let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | ':' | '_');
             if name.is_empty() || name.len() > NAME_CHARACTERS || !name.chars().all(plain) {
-                let hint = name.contains('*').then_some("names are compared as they are; use a label selector");
-                self.report("BadNameSelector", path, format!("'{}' is no name of an object", shown(name)), hint);
+                let hint = name.contains('*').then_some("names are matched exactly; use a label selector");
+                self.report("BadNameSelector", path, format!("'{}' is not a valid object name", shown(name)), hint);
             } else if !seen.insert(name) {
-                self.report("BadNameSelector", path, format!("'{name}' is there twice"), None);
+                self.report("BadNameSelector", path, format!("'{name}' is listed twice"), None);
             }
         }
     }
@@ -488,8 +493,8 @@ impl Checker<'_> {
         }
         for (index, name) in names.iter().enumerate() {
             if crate::identity::dns_label("namespace", name).is_err() {
-                let hint = name.contains('*').then_some("names are compared as they are; select namespaces by label");
-                let message = format!("'{}' is not the name of a namespace", shown(name));
+                let hint = name.contains('*').then_some("names are matched exactly; select namespaces by label");
+                let message = format!("'{}' is not a valid namespace name", shown(name));
                 self.report("BadNameSelector", &self.item(path, index), message, hint);
             }
         }
@@ -506,7 +511,7 @@ impl Checker<'_> {
             self.label_key(&path, key);
             self.label_value(&path, value);
             if !seen.insert(key) {
-                self.report("BadLabelSelector", &path, format!("the label '{}' is there twice", shown(key)), None);
+                self.report("BadLabelSelector", &path, format!("the label '{}' is listed twice", shown(key)), None);
             }
         }
         for (index, requirement) in match_expressions.iter().enumerate() {
@@ -542,14 +547,14 @@ impl Checker<'_> {
         };
         if !qualified(name) || name.is_empty() || !prefix.is_none_or(subdomain) {
             let hint = Some("for example app.kubernetes.io/name");
-            self.report("BadLabelSelector", path, format!("'{}' is no name of a label", shown(key)), hint);
+            self.report("BadLabelSelector", path, format!("'{}' is not a valid label key", shown(key)), hint);
         }
     }
 
     fn label_value(&mut self, path: &str, value: &str) {
         if !qualified(value) {
             let hint = Some("up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends");
-            self.report("BadLabelSelector", path, format!("'{}' is no value of a label", shown(value)), hint);
+            self.report("BadLabelSelector", path, format!("'{}' is not a valid label value", shown(value)), hint);
         }
     }
 
@@ -567,7 +572,7 @@ impl Checker<'_> {
         let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '[' | ']');
         if field.is_empty() || field.len() > NAME_CHARACTERS || !field.chars().all(plain) {
             let hint = Some("for example status.phase");
-            self.report("BadFieldSelector", path, format!("'{}' is no path of a field", shown(field)), hint);
+            self.report("BadFieldSelector", path, format!("'{}' is not a valid field path", shown(field)), hint);
         }
         if value.len() > TEXT_CHARACTERS || value.chars().any(char::is_control) {
             self.report("BadFieldSelector", path, "the value is too long or has control characters", None);
@@ -577,7 +582,7 @@ impl Checker<'_> {
             self.report("BadFieldSelector", path, "the namespace cannot be selected", hint);
         }
         if names && field == "metadata.name" && *equals {
-            let message = "metadata.name and a name selector exclude each other";
+            let message = "metadata.name and a name selector are mutually exclusive";
             self.report("BadFieldSelector", path, message, Some("use the name selector"));
         }
     }
@@ -598,9 +603,9 @@ impl Checker<'_> {
                     let good = !pointer.is_empty() && pointer.len() <= TEXT_CHARACTERS && segments(pointer).is_some();
                     if !good {
                         let hint = Some("for example /metadata/labels or /data/a~1b for the key a/b");
-                        self.report("BadPointer", path, format!("'{}' is no JSON pointer", shown(pointer)), hint);
+                        self.report("BadPointer", path, format!("'{}' is not a JSON pointer", shown(pointer)), hint);
                     } else if !seen.insert(pointer) {
-                        self.report("BadPointer", path, format!("'{}' is there twice", shown(pointer)), None);
+                        self.report("BadPointer", path, format!("'{}' is listed twice", shown(pointer)), None);
                     }
                 }
             }
@@ -609,7 +614,8 @@ impl Checker<'_> {
                 if program.trim().is_empty() {
                     self.report("JqBadProgram", path, "the jq program is empty", Some("`.` keeps the whole object"));
                 } else if program.len() > JQ_PROGRAM_BYTES {
-                    let message = format!("the jq program has {} bytes; {JQ_PROGRAM_BYTES} are allowed", program.len());
+                    let message =
+                        format!("the jq program has {} bytes; the limit is {JQ_PROGRAM_BYTES}", program.len());
                     self.report("JqTooLarge", path, message, Some("export a filter from the component"));
                 }
             }

@@ -331,18 +331,18 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
         Request::Watch { gvk, names, namespaces, scope } => {
             let what = format!("watch of {gvk}");
             if let Some(why) = kinds::malformed(gvk) {
-                return deny("BadBinding", &what, why, "write apiVersion and kind as the API server does");
+                return deny("BadBinding", &what, why, "spell apiVersion and kind as the API server does");
             }
             if let Some(own) = kinds::forbidden(application, gvk) {
                 return deny("HostObject", &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {
-                let why = format!("it selects {} names; {} are allowed", names.len(), limits::NAMES_PER_BINDING);
+                let why = format!("it selects {} names; the limit is {}", names.len(), limits::NAMES_PER_BINDING);
                 return deny("BadBinding", &what, why, "select by label");
             }
             // A name becomes part of a field selector, where `,` and `=` would select something else.
             if let Some(why) = names.iter().find_map(|name| bad_name(name)) {
-                return deny("BadBinding", &what, why, "use the names of objects");
+                return deny("BadBinding", &what, why, "use valid object names");
             }
             if let Some(namespace) = namespaces.iter().find(|it| !application.may_enter(it)) {
                 return out_of_reach(application, &what, namespace);
@@ -372,7 +372,7 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     let Wanted { application, gvk, name, place, .. } = *wanted;
     let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
     if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(name?)) {
-        return deny("BadBinding", &what, why, "write apiVersion, kind and name as the API server does");
+        return deny("BadBinding", &what, why, "spell apiVersion, kind and name as the API server does");
     }
     if let Some(why) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
         return deny("HostObject", &what, why, "templates cannot read the objects of the host itself");
@@ -435,21 +435,16 @@ pub fn allows_rendered(
     let gvk = &target.gvk;
     let what = format!("rendered {target}");
     if let Some(why) = kinds::forbidden(application, gvk).filter(|_| gvk.group != "apiextensions.k8s.io") {
-        return deny("HostObject", &what, why, "take the object out of the templates");
+        return deny("HostObject", &what, why, "remove the object from the templates");
     }
     if gvk.group.is_empty()
         && gvk.kind == "Secret"
         && object.get("type").and_then(serde_json::Value::as_str) == Some("kubernetes.io/service-account-token")
     {
-        return deny("Credentials", &what, "the Secret asks for a token of a ServiceAccount", "use a projected volume");
+        return deny("Credentials", &what, "the Secret requests a ServiceAccount token", "use a projected volume");
     }
     if application.is_module() && object["type"] == "bootstrap.kubernetes.io/token" {
-        return deny(
-            "Credentials",
-            &what,
-            "the Secret would be a credential of the cluster",
-            "take it out of the templates",
-        );
+        return deny("Credentials", &what, "the Secret would be a cluster credential", "remove it from the templates");
     }
     if object::refers_to_record(application, object) {
         return deny("HostObject", &what, "the object refers to a release record", "use a Secret of the module");
@@ -471,7 +466,7 @@ pub fn allows_in_cluster(application: &ApplicationId, grant: &Grant, target: &Ob
 /// The answer about a namespace that no grant opens.
 fn out_of_reach(application: &ApplicationId, what: &impl fmt::Display, namespace: &str) -> Decision {
     if application.is_module() {
-        let why = format!("{namespace:?} is not the name of a namespace");
+        let why = format!("{namespace:?} is not a valid namespace name");
         return deny("BadNamespace", what, why, "use at most 63 lower-case letters, digits and '-'");
     }
     let why = format!("the hooks of this application may only name namespace '{}'", application.namespace());
@@ -481,7 +476,7 @@ fn out_of_reach(application: &ApplicationId, what: &impl fmt::Display, namespace
 fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Operation, scope: Scope) -> Decision {
     let target = &operation.target;
     if let Some(why) = kinds::malformed(&target.gvk) {
-        return deny("BadOperation", operation, why, "write apiVersion and kind as the API server does");
+        return deny("BadOperation", operation, why, "spell apiVersion and kind as the API server does");
     }
     if let Some(own) = kinds::forbidden(application, &target.gvk) {
         return deny("HostObject", operation, own, "hooks cannot change the objects of the host itself");
@@ -502,17 +497,12 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         named => return out_of_reach(application, operation, named),
     };
     if let Some(why) = bad_name(&target.name) {
-        return deny("BadOperation", operation, why, "use the name of an object");
+        return deny("BadOperation", operation, why, "use a valid object name");
     }
     if operation.subresource.is_some()
         && matches!(operation.action, Action::Create { .. } | Action::CreateIfNotExists { .. } | Action::Delete { .. })
     {
-        return deny(
-            "BadOperation",
-            operation,
-            "a subresource can only be patched or applied",
-            "leave the subresource out",
-        );
+        return deny("BadOperation", operation, "a subresource can only be patched or applied", "omit the subresource");
     }
     for &verb in verbs_of(&operation.action) {
         let wanted = Wanted { application, verb, gvk: &target.gvk, name: Some(&target.name), place };
@@ -551,7 +541,7 @@ fn bad_name(name: &str) -> Option<&'static str> {
     } else if name.len() > 253 {
         Some("the name is longer than 253 characters")
     } else if name == "." || name == ".." || !name.chars().all(plain) {
-        Some("the name has characters that no object has")
+        Some("the name contains invalid characters")
     } else {
         None
     }

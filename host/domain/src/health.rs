@@ -52,7 +52,7 @@ impl ApplicationHealth {
         let (status, reason, is_temporary, tip) = match self.status.as_str() {
             // What is suspended is as somebody wants it.
             "Healthy" | "Suspended" => return None,
-            "Progressing" => ("False", "Reconciling", true, Some("a rollout is under way")),
+            "Progressing" => ("False", "Reconciling", true, Some("a rollout is in progress")),
             "Missing" => {
                 ("False", "ResourceMissing", true, Some("deleted objects are restored, except in maintenance"))
             }

@@ -126,15 +126,13 @@ impl HostMetric {
     #[must_use]
     pub fn help(self) -> &'static str {
         match self {
-            Self::Runs => "Runs of hooks, by why they ran and how they ended",
-            Self::RunSeconds => "Wall-clock time of runs of hooks, waiting for a processor excluded",
-            Self::CpuSeconds => "Processor time of runs of hooks",
-            Self::MemoryPeak => "Largest memory of a run of the hook since the host began",
+            Self::Runs => "Hook runs, by trigger and outcome",
+            Self::RunSeconds => "Wall-clock duration of hook runs, excluding time spent waiting for a CPU",
+            Self::CpuSeconds => "CPU time of hook runs",
+            Self::MemoryPeak => "Peak memory of any run of the hook since the process started",
             Self::HostCalls => "Calls from hooks to the host",
-            Self::Operations => "Operations that hooks asked for, by what became of them",
-            Self::Dropped => {
-                "Measurements of hooks that were left out, because there are too many series or a name is taken"
-            }
+            Self::Operations => "Operations requested by hooks, by result",
+            Self::Dropped => "Hook metric samples dropped because of the series limit or a name conflict",
         }
     }
 }

@@ -147,14 +147,14 @@ impl PackageSource {
     pub fn insert(&mut self, path: &str, bytes: Vec<u8>) -> Result<(), Problem> {
         let odd = |segment: &str| segment.is_empty() || segment == "." || segment == "..";
         if path.len() > 1024 || path.split('/').any(odd) || path.contains(['\\', '\0']) {
-            return Err(Problem::new("BadPath", path, "", "is no plain relative path"));
+            return Err(Problem::new("BadPath", path, "", "is not a plain relative path"));
         }
         if self.files.len() >= FILES_MAX {
-            return Err(Problem::new("TooManyFiles", path, "", format!("is one more than {FILES_MAX} files")));
+            return Err(Problem::new("TooManyFiles", path, "", format!("exceeds the limit of {FILES_MAX} files")));
         }
         match Arc::make_mut(&mut self.files).insert(path.to_owned(), bytes) {
             None => Ok(()),
-            Some(_) => Err(Problem::new("DuplicateFile", path, "", "is there twice")),
+            Some(_) => Err(Problem::new("DuplicateFile", path, "", "appears twice")),
         }
     }
 
@@ -291,7 +291,7 @@ impl Package {
             .map(str::to_owned)
             .collect();
         if components.len() > COMPONENTS_MAX {
-            let message = format!("{} components are more than {COMPONENTS_MAX}", components.len());
+            let message = format!("{} components exceed the limit of {COMPONENTS_MAX}", components.len());
             problems.push(
                 Problem::new("TooManyComponents", "hooks", "", message).hint("put several hooks into a component"),
             );
@@ -387,7 +387,7 @@ fn images(source: &PackageSource, problems: &mut Vec<Problem>) -> BTreeMap<Strin
     let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(IMAGES_DIGESTS, &text));
     let Some(document) = keep(document, problems) else { return BTreeMap::new() };
     let Some(entries) = document.value.as_object() else {
-        problems.push(document.problem("BadType", "", "must be an object from image name to digest"));
+        problems.push(document.problem("BadType", "", "must be a map of image names to digests"));
         return BTreeMap::new();
     };
     let mut images = BTreeMap::new();

@@ -462,8 +462,8 @@ fn circle(stuck: &[Work], objects: &[ReleaseObject]) -> Problem {
         reason: "DependencyCycle".to_owned(),
         source_file: stuck.first().map(|object| object.source.clone()).unwrap_or_default(),
         what: names.join(", "),
-        why: "these objects wait for each other, or for what waits for them".to_owned(),
-        hint: "take one of the werf.io/deploy-dependency annotations away".to_owned(),
+        why: "these objects are in a dependency cycle, or depend on one".to_owned(),
+        hint: "remove one of the werf.io/deploy-dependency annotations".to_owned(),
     }
 }
 

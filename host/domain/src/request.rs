@@ -61,7 +61,7 @@ impl Requests {
             None | Some("false" | "") => false,
             Some("true") => true,
             Some(value) => {
-                refused.push(refusal(name, value, "neither true nor false", "write \"true\", or take it off"));
+                refused.push(refusal(name, value, "neither true nor false", "set it to \"true\", or remove it"));
                 false
             }
         };
@@ -85,16 +85,16 @@ impl Requests {
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
             let number = value.parse().ok().filter(|_| digits);
             if number.is_none() {
-                let hint = "write the number of a revision, or \"0\" for the one before the last";
-                refused.push(refusal(ROLLBACK_TO, value, "no number of a revision", hint));
+                let hint = "use a revision number, or \"0\" for the previous revision";
+                refused.push(refusal(ROLLBACK_TO, value, "not a revision number", hint));
             }
             number
         });
         let field_conflicts = text(FIELD_CONFLICTS).filter(|value| {
             let fits = value.len() <= FIELD_CONFLICTS_BYTES;
             if !fits {
-                let message = format!("it has {} bytes, and {FIELD_CONFLICTS_BYTES} are allowed", value.len());
-                let failure = Failure::new("BadAnnotation", message).hint("decide about fewer fields");
+                let message = format!("it has {} bytes; the limit is {FIELD_CONFLICTS_BYTES}", value.len());
+                let failure = Failure::new("BadAnnotation", message).hint("use fewer rules");
                 refused.push(RefusedRequest { place: FIELD_CONFLICTS.to_owned(), failure });
             }
             fits

@@ -363,14 +363,14 @@ impl fmt::Display for RunEnd {
             Self::Trap { panic: Some(panic), .. } => write!(f, "panicked at {}: {}", panic.location, panic.message),
             Self::Trap { message, .. } => write!(f, "trapped: {message}"),
             Self::TimedOut { clock: Clock::Cpu, limit_ms } => write!(f, "used more than {limit_ms} ms of CPU time"),
-            Self::TimedOut { clock: Clock::Wall, limit_ms } => write!(f, "did not end within {limit_ms} ms"),
+            Self::TimedOut { clock: Clock::Wall, limit_ms } => write!(f, "did not finish within {limit_ms} ms"),
             Self::OutOfMemory { what, limit } => write!(f, "used more {what} than allowed (limit {limit})"),
             Self::TooManyCalls { limit } => write!(f, "called the host more than {limit} times"),
             Self::Denied { what } => write!(f, "denied: {what}"),
             Self::BadOutput { what } => write!(f, "bad output: {what}"),
             Self::Cancelled { why } => write!(f, "stopped: {why}"),
             Self::OperationRefused { what } => write!(f, "operation refused: {what}"),
-            Self::Unsettled { what } => write!(f, "not carried out: {what}"),
+            Self::Unsettled { what } => write!(f, "not applied: {what}"),
             Self::HostFault { what } => write!(f, "could not be run: {what}"),
         }
     }

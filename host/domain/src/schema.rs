@@ -79,7 +79,9 @@ impl SchemaDocument {
             if !named.is_some_and(|name| matches!(name, "settings.yaml" | "config-values.yaml")) {
                 let pointer = join("", EXTEND);
                 let problem = self.document.problem("BadExtend", &pointer, "must be {schema: settings.yaml}");
-                return Err(vec![problem.hint("the values can include the settings of their own package only")]);
+                return Err(vec![
+                    problem.hint("the values schema can extend only the settings schema of its own package"),
+                ]);
             }
         }
         let Some(settings) = settings else { return Ok(self) };
@@ -290,7 +292,7 @@ impl Schema {
             }
             // An object without properties that is closed; which of its keys, the error does not say.
             ValidationErrorKind::FalseSchema => {
-                let message = format!("has keys, and {} knows of none here", self.0.file);
+                let message = format!("has keys, but {} declares none here", self.0.file);
                 let problem = Problem::new("UnknownKey", subject, pointer, message);
                 if !problems.contains(&problem) {
                     problems.push(problem);

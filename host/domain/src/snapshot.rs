@@ -187,7 +187,7 @@ impl SnapshotStore {
     #[must_use]
     pub fn view(&mut self) -> SnapshotState {
         match &self.state {
-            State::Waiting => SnapshotState::NotSynchronised("the first list has not come yet".to_owned()),
+            State::Waiting => SnapshotState::NotSynchronised("the initial list has not completed yet".to_owned()),
             State::Failed(reason) => SnapshotState::NotSynchronised(reason.clone()),
             State::Synced => {
                 let items = &self.items;

@@ -212,7 +212,7 @@ fn of_lifecycle(app: &App) -> Status {
     let unmet = (!app.unmet().is_empty()).then(|| Blocker {
         reason: "RequirementsUnmet".to_owned(),
         message: app.unmet().join("; "),
-        hint: Some("the application goes on by itself when the requirements are met".to_owned()),
+        hint: Some("the application resumes automatically when the requirements are met".to_owned()),
     });
     // The one that failed most often is told; with equal numbers the first by name.
     let worst = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
@@ -224,7 +224,7 @@ fn of_lifecycle(app: &App) -> Status {
     let degraded = facts.degraded.iter().next().map(|((hook, binding), why)| Blocker {
         reason: NOT_SYNCHRONISED.to_owned(),
         message: not_synchronised(hook, binding, why),
-        hint: Some("the hook does not run before its snapshot can be trusted again".to_owned()),
+        hint: Some("the hook does not run until its snapshot is in sync again".to_owned()),
     });
     let mut blockers: Vec<Blocker> = unmet.into_iter().collect();
     let known = [&facts.filesystem, &facts.loaded, &facts.converge, &facts.configured, &facts.hooks, &facts.manifests];
@@ -233,8 +233,8 @@ fn of_lifecycle(app: &App) -> Status {
     blockers.extend(event_hook);
     blockers.extend(facts.dropped.as_ref().map(|what| Blocker {
         reason: "HookFailed".to_owned(),
-        message: format!("a run of a hook was dropped: {what}"),
-        hint: Some("let the package have fewer hooks in one queue".to_owned()),
+        message: format!("a hook run was dropped: {what}"),
+        hint: Some("spread the package's hooks over more queues".to_owned()),
     }));
 
     let mut conditions = conditions(app, &blockers);
@@ -444,7 +444,8 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
                 "Deleting",
                 format!("{}: {}", failure.reason, failure.message),
                 failure.hint.as_deref().or(Some(
-                    "the step is repeated; to skip the delete hooks, annotate the Application with packages.deckhouse.io/skip-delete-hooks=true",
+                    "the step is retried; to skip the delete hooks, annotate the Application with \
+                     packages.deckhouse.io/skip-delete-hooks=true",
                 )),
             ),
             None => make("Deleting", progress(app), None),
@@ -490,9 +491,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
                 "Ready",
                 format!("rolled back to the objects of version {version}"),
                 Some(if app.id().is_module() {
-                    "change spec.settings of its ModuleConfig to go on from here"
+                    "change spec.settings of its ModuleConfig to resume reconciliation"
                 } else {
-                    "change spec.settings or spec.packageVersion to go on from here"
+                    "change spec.settings or spec.packageVersion to resume reconciliation"
                 }),
             ),
             None => make("Ready", String::new(), None),
@@ -540,11 +541,11 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Disable(DisableAt::Uninstall) => "removing the objects".to_owned(),
         Task::Disable(DisableAt::After(_)) => hook(Stage::AfterDeleteHelm),
         Task::Disable(DisableAt::Stop | DisableAt::Idle) => "stopping the hooks".to_owned(),
-        Task::Run { at: RunAt::Restore(revision), .. } => format!("bringing back the objects of revision {revision}"),
-        Task::Rollback(RollbackAt::Pin) => "looking up the revision to go back to".to_owned(),
+        Task::Run { at: RunAt::Restore(revision), .. } => format!("restoring the objects of revision {revision}"),
+        Task::Rollback(RollbackAt::Pin) => "looking up the revision to roll back to".to_owned(),
         Task::Rollback(RollbackAt::Apply(revision)) => format!("rolling back to revision {revision}"),
-        Task::Rollback(RollbackAt::Settle(_)) => "taking the request for the rollback off".to_owned(),
-        Task::CheckDrift => "looking for missing objects".to_owned(),
+        Task::Rollback(RollbackAt::Settle(_)) => "clearing the rollback request".to_owned(),
+        Task::CheckDrift => "checking for missing objects".to_owned(),
         Task::Remove { step, at: RemoveAt::Persist | RemoveAt::Bindings | RemoveAt::Act(_) | RemoveAt::Idle } => {
             match step {
                 DeletionStep::BeforeHooks => hook(Stage::BeforeDeleteHelm),
@@ -552,7 +553,7 @@ pub(crate) fn progress(app: &App) -> String {
                 DeletionStep::AfterHooks => hook(Stage::AfterDeleteHelm),
                 DeletionStep::StopHooks => "stopping the hooks".to_owned(),
                 DeletionStep::Purge => "deleting orphan resources".to_owned(),
-                DeletionStep::Undeploy => "forgetting the package".to_owned(),
+                DeletionStep::Undeploy => "unloading the package".to_owned(),
                 DeletionStep::Finalize => "removing the finalizer".to_owned(),
             }
         }

@@ -236,7 +236,7 @@ pub fn effective_settings(
             None => Ok(settings),
             Some(_) if package.uses_helm_values() => Ok(settings),
             Some(_) => Err(vec![
-                Problem::new("SettingsWithoutSchema", SETTINGS, "", "the package has no schema of settings")
+                Problem::new("SettingsWithoutSchema", SETTINGS, "", "the package has no settings schema")
                     .hint("remove the settings, or add openapi/settings.yaml to the package"),
             ]),
         };
@@ -324,9 +324,9 @@ pub(crate) fn merge(below: &mut Value, above: &Value) {
 fn check(package: &Package, values: &Value, old: Option<&Value>, values_bytes: u64) -> Result<(), Vec<Problem>> {
     let bytes = values.to_string().len() as u64;
     if bytes > values_bytes {
-        let message = format!("the document has {bytes} bytes, which is more than {values_bytes}");
+        let message = format!("the document has {bytes} bytes, over the limit of {values_bytes}");
         let problem = Problem::new("ValuesTooLarge", VALUES, "", message);
-        return Err(vec![problem.hint("keep large data in objects of the cluster and their names in the values")]);
+        return Err(vec![problem.hint("keep large data in cluster objects and only their names in the values")]);
     }
     match &package.values_schema {
         Some(schema) => schema.validate(VALUES, values, old),
@@ -510,9 +510,9 @@ impl Values {
         let base = base(&self.package, &self.own.settings)?;
         patches.compact(&base);
         if patches.entries.len() > CHANGES_MAX {
-            let message = format!("hooks have changed more than {CHANGES_MAX} places");
+            let message = format!("hooks have changed more than {CHANGES_MAX} paths");
             let problem = Problem::new("TooManyChanges", VALUES, "", message);
-            return Err(vec![problem.hint("set one object in place of its members")]);
+            return Err(vec![problem.hint("set one object instead of each of its fields")]);
         }
         let own = if values == *self.own.values {
             self.own.clone()
@@ -536,21 +536,23 @@ impl Values {
         let at = |reason: &str, message: String| Problem::new(reason, VALUES, &change.pointer, message);
         let Some(path) = segments(&change.pointer).filter(|path| path.len() <= POINTER_SEGMENTS) else {
             let message =
-                format!("{:?} is no JSON pointer of up to {POINTER_SEGMENTS} segments", shortened(&change.pointer));
+                format!("{:?} is not a JSON pointer of up to {POINTER_SEGMENTS} segments", shortened(&change.pointer));
             return Some(at("BadPointer", message).hint("for example /internal/password, with ~1 for / and ~0 for ~"));
         };
         let Some(root) = path.first() else {
             return Some(at("BadPointer", "the whole document cannot be changed".to_owned()));
         };
         if root == GLOBAL && (self.whole.is_some() || is_module(&self.package)) {
-            return Some(at("GlobalValuesReadOnly", "the global values can only be read here".to_owned())
-                .hint("set the value in a global hook, whose own values are the global ones: leave /global out of the pointer"));
+            return Some(at("GlobalValuesReadOnly", "the global values can only be read here".to_owned()).hint(
+                "set the value in a global hook, whose own values are the global ones: omit /global from the \
+                     pointer",
+            ));
         }
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
         let is_set =
             self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, &path));
         if declared || is_set {
-            let message = format!("'{root}' is a setting of the user, which a hook cannot change");
+            let message = format!("'{root}' is a user setting, which a hook cannot change");
             return Some(at("SettingOverridden", message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \
                  templates choose"
@@ -605,13 +607,13 @@ fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChang
                 stored = depth;
                 break;
             }
-            _ => return Err(at("what should hold it is neither object nor list")),
+            _ => return Err(at("its parent is not an object or a list")),
         };
     }
     let pointer = path.iter().take(stored).fold(String::new(), |pointer, segment| join(&pointer, segment));
     match &change.value {
         Some(value) => {
-            *place(values, &path).ok_or_else(|| at("a list on its way has no such element"))? = value.clone()
+            *place(values, &path).ok_or_else(|| at("a list index in the path is out of range"))? = value.clone()
         }
         None => {
             let parent = way.iter().try_fold(&mut *values, |node, segment| match node {
@@ -625,7 +627,7 @@ fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChang
                     let index = index(last).filter(|index| *index < items.len());
                     index.map(|index| items.remove(index)).is_some()
                 }
-                Some(_) => return Err(at("what should hold it is neither object nor list")),
+                Some(_) => return Err(at("its parent is not an object or a list")),
                 None => false,
             };
             if !removed {

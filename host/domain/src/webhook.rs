@@ -174,16 +174,18 @@ impl Review {
     #[must_use]
     pub fn misfit(&self, outcome: &RunOutcome) -> Option<String> {
         if !outcome.operations.is_empty() || !outcome.values.is_empty() {
-            return Some("a webhook run can neither ask for operations nor change values".to_owned());
+            return Some("a webhook run cannot request operations or change values".to_owned());
         }
         let kind = self.kind.as_str();
         match (self.kind, &outcome.reply) {
-            (_, None) => Some(format!("it did not answer the {kind} request")),
+            (_, None) => Some(format!("it did not respond to the {kind} request")),
             (WebhookKind::Conversion, Some(Reply::Converted(objects))) => self.misconverted(objects),
             (WebhookKind::Mutating, Some(Reply::Allow { object: Some(object), .. })) => {
                 let before = &self.request["object"];
                 if !before.is_object() || !object.is_object() {
-                    return Some("a mutation makes an object of an object; a deletion has none".to_owned());
+                    return Some(
+                        "a mutation must return an object, and a DELETE request has none to mutate".to_owned(),
+                    );
                 }
                 let version = (before["apiVersion"] != object["apiVersion"]).then(|| "/apiVersion".to_owned());
                 version.or_else(|| crate::grant::tampered(before, object)).map(|what| format!("it changed {what}"))
@@ -192,7 +194,7 @@ impl Review {
                 WebhookKind::Validating | WebhookKind::Mutating,
                 Some(Reply::Allow { object: None, .. } | Reply::Deny(_)),
             ) => None,
-            (_, Some(_)) => Some(format!("its answer does not fit a {kind} request")),
+            (_, Some(_)) => Some(format!("its response does not match a {kind} request")),
         }
     }
 

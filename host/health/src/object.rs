@@ -43,7 +43,7 @@ impl<'a> Fields<'a> {
         let Some(value) = self.find(path)? else { return Ok(None) };
         match whole(value) {
             Some(number) => Ok(Some(number)),
-            None => Err(self.malformed(path, "a whole number", value)),
+            None => Err(self.malformed(path, "an integer", value)),
         }
     }
 
@@ -57,7 +57,7 @@ impl<'a> Fields<'a> {
         match self.find(path)? {
             None => Ok(""),
             Some(Value::String(text)) => Ok(text),
-            Some(other) => Err(self.malformed(path, "a text", other)),
+            Some(other) => Err(self.malformed(path, "a string", other)),
         }
     }
 
@@ -155,7 +155,7 @@ impl<'a> Fields<'a> {
             Value::Null => "null",
             Value::Bool(_) => "true or false",
             Value::Number(_) => "a number",
-            Value::String(_) => "a text",
+            Value::String(_) => "a string",
             Value::Array(_) => "a list",
             Value::Object(_) => "an object",
         };

@@ -50,7 +50,7 @@ impl Readiness {
 /// A kind without a rule of its own is ready on sight, unless it has conditions in the way of kstatus that say otherwise.
 pub fn readiness(object: &Value) -> Readiness {
     let Some(kind) = Kind::of(object) else {
-        return Readiness::NotReady { reason: "the object does not say of what kind it is".to_owned() };
+        return Readiness::NotReady { reason: "the object has no kind".to_owned() };
     };
     if is_being_deleted(object) {
         return Readiness::NotReady { reason: "it is being deleted".to_owned() };

@@ -48,7 +48,7 @@ impl fmt::Display for Verdict {
 
 /// A word that is not one of the six verdicts. The words are case-sensitive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{word:?} is not a verdict; it is one of Healthy, Suspended, Progressing, Missing, Degraded, Unknown")]
+#[error("{word:?} is not a health status; expected one of Healthy, Suspended, Progressing, Missing, Degraded, Unknown")]
 pub struct UnknownVerdict {
     /// The word as it was given.
     pub word: String,

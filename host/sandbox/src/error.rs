@@ -18,7 +18,7 @@ pub enum SandboxError {
         source: Source,
     },
     /// There is no thread for the clock of guests.
-    #[error("the thread that limits the time of guests cannot be started")]
+    #[error("the thread that enforces guest time limits cannot be started")]
     Ticker {
         /// What the system says.
         source: std::io::Error,
@@ -50,11 +50,9 @@ impl SandboxError {
     #[must_use]
     pub fn hint(&self) -> String {
         match self {
-            Self::Engine { .. } => {
-                "check the limits of guests: memory, tables and stack must be possible sizes".to_owned()
-            }
-            Self::Ticker { .. } => "raise the limit of threads of this process".to_owned(),
-            Self::Cache { .. } => "give a folder on a disk with free space that only this user can write to".to_owned(),
+            Self::Engine { .. } => "check the guest limits: memory, table and stack sizes must be valid".to_owned(),
+            Self::Ticker { .. } => "raise the thread limit of this process".to_owned(),
+            Self::Cache { .. } => "use a folder on a disk with free space that only this user can write to".to_owned(),
         }
     }
 }
@@ -106,7 +104,7 @@ pub enum LoadError {
         import: String,
     },
     /// It was built for a newer contract.
-    #[error("the component uses '{name}' of a newer contract; this host speaks {host}")]
+    #[error("the component uses '{name}' of a newer contract; this host supports {host}")]
     NewerContract {
         /// Import or export.
         name: String,
@@ -120,7 +118,7 @@ pub enum LoadError {
         exports: Vec<String>,
     },
     /// An interface of the contract is there, but with other functions or types.
-    #[error("the component does not fit the contract: {what}")]
+    #[error("the component does not match the contract: {what}")]
     WrongContract {
         /// What does not fit.
         what: String,
@@ -135,7 +133,8 @@ pub enum LoadError {
     },
     /// The compiler died, most likely for want of memory.
     #[error(
-        "the compiler died of signal {signal}, most likely because it used more than {limit_bytes} bytes of memory"
+        "the compiler was killed by signal {signal}, most likely because it used more than {limit_bytes} bytes of \
+         memory"
     )]
     CompilerDied {
         /// Signal.
@@ -164,7 +163,7 @@ pub enum LoadError {
         log: Vec<LogLine>,
     },
     /// `describe` gave something that cannot be used.
-    #[error("the component declares its hooks wrongly: {what}")]
+    #[error("the component has an invalid hook declaration: {what}")]
     BadDeclaration {
         /// What.
         what: String,
@@ -213,28 +212,28 @@ impl LoadError {
                     .to_owned()
             }
             Self::Malformed { .. } => {
-                "build it again; threads, shared memory, 64-bit memory, garbage collection, exceptions and tail calls \
-                 are switched off"
+                "build it again; threads, shared memory, 64-bit memory, garbage collection, exceptions and tail \
+                 calls are disabled"
                     .to_owned()
             }
             Self::TooLarge { what, .. } => {
-                format!("make the component smaller (optimise for size, strip it), or raise the limit of {what}")
+                format!("make the component smaller (optimise for size, strip it), or split it to reduce its {what}")
             }
             Self::UnknownImport { .. } => {
-                "a hook can import the interfaces of the contract and the basic ones of WASI 0.2; build it without what \
-                 needs more"
+                "a hook can import the interfaces of the contract and the basic ones of WASI 0.2; remove the code or \
+                 dependencies that need other imports"
                     .to_owned()
             }
             Self::NewerContract { .. } => "update the host, or build the component with an older SDK".to_owned(),
             Self::NoWorld { .. } => "build it with the SDK, or export `barbless:hooks/hooks`".to_owned(),
-            Self::WrongContract { .. } => "build it against the files of the contract of this host".to_owned(),
+            Self::WrongContract { .. } => "build it against the WIT files of this host".to_owned(),
             Self::CompileTime { .. } | Self::CompilerDied { .. } => {
-                "split very large functions, or raise the limits of the compiler".to_owned()
+                "split very large functions, or split the component into smaller ones".to_owned()
             }
             Self::Compile { .. } | Self::Engine { .. } => "build it again with a current toolchain".to_owned(),
             Self::Compiler { .. } => "check that this host can start its own executable".to_owned(),
             Self::Describe { .. } => {
-                "`describe` must return quickly and use nothing but `log`; the log lines of the hook may tell more"
+                "`describe` must return quickly and use nothing but `log`; check the hook's logs"
                     .to_owned()
             }
             Self::BadDeclaration { .. } => "correct the declaration in the source of the hook".to_owned(),
@@ -278,7 +277,7 @@ impl PrepareError {
     pub fn hint(&self) -> String {
         match self {
             Self::NotGranted { denial, .. } => denial.hint.clone(),
-            Self::Link { .. } => "build the component against the files of the contract of this host".to_owned(),
+            Self::Link { .. } => "build the component against the WIT files of this host".to_owned(),
         }
     }
 }
@@ -327,8 +326,8 @@ impl CallError {
     pub fn hint(&self) -> String {
         match self {
             Self::NotExported { export } => format!("build the component with a world that exports '{export}'"),
-            Self::Ended { .. } => "the log lines of the call may tell more".to_owned(),
-            Self::Refused { .. } => "correct what the component was asked about".to_owned(),
+            Self::Ended { .. } => "check the component's logs".to_owned(),
+            Self::Refused { .. } => "fix the input that the component rejected".to_owned(),
         }
     }
 }

@@ -141,7 +141,7 @@ impl Machine {
                 Ok(engine) => return Ok(engine),
                 Err(error) => tracing::warn!(
                     error = format!("{error:#}"),
-                    "no pool of instances, calls will be slower: is the address space of the process limited?"
+                    "no instance pool, so calls will be slower: is the address space of the process limited?"
                 ),
             }
         }

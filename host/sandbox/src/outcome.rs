@@ -21,22 +21,22 @@ const MESSAGE_BYTES: usize = 4096;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Stop {
     /// Processor time is used up.
-    #[error("processor time is used up")]
+    #[error("CPU time limit exceeded")]
     Cpu,
     /// Wall-clock time is used up.
-    #[error("wall-clock time is used up")]
+    #[error("wall-clock time limit exceeded")]
     Wall,
     /// Memory and tables together.
-    #[error("memory is used up")]
+    #[error("memory limit exceeded")]
     Memory,
     /// Elements of tables.
-    #[error("table elements are used up")]
+    #[error("table element limit exceeded")]
     Tables,
     /// Live handles.
-    #[error("handles are used up")]
+    #[error("handle limit exceeded")]
     Handles,
     /// Calls of the host.
-    #[error("calls to the host are used up")]
+    #[error("host call limit exceeded")]
     Calls,
     /// Not granted.
     #[error("denied: {0}")]
@@ -99,7 +99,7 @@ fn stopped(stop: &Stop, limits: &GuestLimits) -> RunEnd {
 /// Two limits of wasmtime 48 have no type of their own. A test for each fails when the words change.
 fn untyped(message: &str) -> Option<Stop> {
     if message.contains("fuel allocated for hostcalls has been exhausted") {
-        return Some(Stop::BadOutput("one call carried more bytes across the boundary than allowed".to_owned()));
+        return Some(Stop::BadOutput("one host call transferred more bytes than allowed".to_owned()));
     }
     message.contains("store handle limit exceeded").then_some(Stop::Handles)
 }

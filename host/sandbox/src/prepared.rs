@@ -229,7 +229,7 @@ impl Prepared {
         outcome.and_then(|(projection,)| match projection {
             Ok(text) => serde_json::from_str(&text).map_err(|error| CallError::Ended {
                 export: EXPORT,
-                end: RunEnd::BadOutput { what: format!("the projection is no JSON: {error}") },
+                end: RunEnd::BadOutput { what: format!("the projection is not valid JSON: {error}") },
             }),
             Err(message) => Err(CallError::Refused { export: EXPORT, message: shown(&message, MESSAGE_BYTES) }),
         })

@@ -357,12 +357,14 @@ impl Metrics {
         }
         labels.sort_unstable();
         if labels.windows(2).any(|pair| matches!(pair, [a, b] if a.0 == b.0)) {
-            return bad(format!("metric '{name}' has a label twice"));
+            return bad(format!("metric '{name}' has a duplicate label"));
         }
         let key = (name, labels);
         let known = self.series.get(&key).and_then(|&at| self.all.get_mut(at));
         match known {
-            Some(known) if known.kind != kind => return bad(format!("metric '{}' is used as two kinds", key.0)),
+            Some(known) if known.kind != kind => {
+                return bad(format!("metric '{}' is used with two metric types", key.0));
+            }
             Some(known) if kind == MetricKind::Counter => {
                 let sum = known.value + value;
                 if !sum.is_finite() {
@@ -384,7 +386,7 @@ impl Metrics {
             }
         }
         if self.all.len() >= Self::OBSERVATIONS_MAX {
-            return bad(format!("more than {} measurements", Self::OBSERVATIONS_MAX));
+            return bad(format!("more than {} metric samples", Self::OBSERVATIONS_MAX));
         }
         let (name, labels) = key;
         self.all.push(Measurement { name, kind, value, labels });

@@ -138,7 +138,7 @@ fn path_of(bytes: &[u8]) -> Result<String, Failure> {
         || path.contains(char::is_control)
         || path.split('/').any(|it| it == "..")
     {
-        Err(refuse("BadPath", path, "is no plain relative path"))
+        Err(refuse("BadPath", path, "is not a plain relative path"))
     } else if path.matches('/').count() > DEPTH {
         Err(refuse("PackageTooDeep", path, &format!("is below more than {DEPTH} folders")))
     } else if path.split('/').any(|it| it.starts_with(".wh.")) {

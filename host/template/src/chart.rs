@@ -88,7 +88,7 @@ pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan
     let mut root = load::load(&input.files.0, &input.limits)?;
     if root.is_library() {
         return Err(Error::chart("Chart.yaml", "library charts are not installable")
-            .with_hint("a library only lends its definitions to other charts"));
+            .with_hint("a library chart only provides named templates to other charts"));
     }
     check_kube_version(&root, &input.capabilities.kube_version)?;
     let user = match &input.values {

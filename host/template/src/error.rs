@@ -224,7 +224,7 @@ fn exec_hint(message: &str, context: &str) -> Option<String> {
         return Some("define it in a file of templates/ (usually _helpers.tpl), or check the name".into());
     }
     if message.contains("got interface {}") {
-        return Some(format!("{} is not set; use `default`, or `required` to say so", clip(context)));
+        return Some(format!("{} is not set; use `default`, or `required` to fail with a message", clip(context)));
     }
     None
 }

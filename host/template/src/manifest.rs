@@ -236,7 +236,7 @@ pub(crate) fn parse(source: &str, text: &str, nodes: usize) -> Result<Vec<(Strin
             let mut failed = fail(error.line, error.column + 1, format!("the rendered text is not YAML: {reason}"));
             failed.detail.helm =
                 format!("YAML parse error on {source}: error converting YAML to JSON: {}", error.message);
-            failed.with_hint("the line is one of the rendered text, not of the template")
+            failed.with_hint("the line number refers to the rendered output, not to the template")
         })?;
         let manifest = match object {
             Json::Null => None,
@@ -320,8 +320,7 @@ pub(crate) fn collect<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, nodes
             // Helm ignores an object that names no event it knows.
             if let Some(events) = annotation.filter(|events| !events.split(',').any(is_event)) {
                 let kind = manifest.as_ref().map_or("", Manifest::kind);
-                left_out
-                    .push(format!("{source}: a {kind} is left out, because helm.sh/hook {events:?} names no event"));
+                left_out.push(format!("{source}: a {kind} is skipped, because helm.sh/hook {events:?} names no event"));
                 continue;
             }
             let entry = Entry { source: source.to_string(), text, manifest };

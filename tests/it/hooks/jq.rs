@@ -278,11 +278,11 @@ async fn a_program_that_is_none_is_told_with_its_place_when_the_package_is_loade
         (
             "tonumber + 1",
             "nosuchfn + 1",
-            "hooks/operations.wasm: filtered.bindings[0].filter: binding 'answers': the jq program is wrong at line 1, \
-             column 50",
+            "hooks/operations.wasm: filtered.bindings[0].filter: binding 'answers': the jq program is invalid at \
+             line 1, column 50",
         ),
-        ("tonumber + 1", "env | length", "binding 'answers': the jq program is wrong at line 1, column 50"),
-        ("split(\",\")[]", "split(\",\")[|", "filtered.bindings[1].filter: binding 'parts': the jq program is wrong"),
+        ("tonumber + 1", "env | length", "binding 'answers': the jq program is invalid at line 1, column 50"),
+        ("split(\",\")[]", "split(\",\")[|", "filtered.bindings[1].filter: binding 'parts': the jq program is invalid"),
     ] {
         let world = site().await;
         let app = world.install("broken", with_hooks(with_program(program, other)), nothing()).await;

@@ -276,7 +276,7 @@ async fn p02_an_operation_without_an_object_is_refused() {
     for verb in ["create", "create-or-update"] {
         let operations = json!([give("apply", config_map("p02", json!({}))), give(verb, Value::Null)]);
         let (end, made) = ends("p02", operations).await;
-        assert!(end.contains(&format!("operation 1 ({verb}): the object is no JSON object")), "{end}");
+        assert!(end.contains(&format!("operation 1 ({verb}): the object is not a JSON object")), "{end}");
         assert_eq!(made, Vec::<String>::new());
     }
 }
@@ -321,8 +321,8 @@ async fn p05_the_three_kinds_of_patches() {
 async fn p06_patches_without_a_body_are_refused() {
     for (verb, with, message) in [
         ("jq-patch", json!(""), "the jq program is empty"),
-        ("merge-patch", json!(null), "the patch is no JSON object"),
-        ("json-patch", json!(null), "the patch is no JSON array of objects"),
+        ("merge-patch", json!(null), "the patch is not a JSON object"),
+        ("json-patch", json!(null), "the patch is not a JSON array of objects"),
     ] {
         let operations = json!([on("delete", "there", json!("background")), on(verb, "there", with)]);
         let (end, written) = ends("p06", operations).await;
@@ -347,7 +347,7 @@ async fn p08_unknown_words_are_errors_and_known_ones_have_effect() {
     assert_eq!(ends("p08", json!([missing])).await.0, "succeeded");
     let (end, written) =
         ends("p08", json!([on("json-patch", "there", json!([{"op": "Remove", "path": "/data/foo"}]))])).await;
-    assert!(end.contains("'op' is none of"), "{end}");
+    assert!(end.contains("'op' must be one of"), "{end}");
     assert_eq!(written, Vec::<String>::new());
 }
 

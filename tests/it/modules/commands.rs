@@ -78,7 +78,7 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
     once(&[], 5, "error[NoModules]");
     once(&[("modules/a/module.yaml", "name: a\nwieght: 1")], 1, "modules/a/module.yaml:2:1");
     once(&[("modules/a/hooks/a.wasm", of_global)], 1, "beforeAll is for global hooks only");
-    once(&[plain, ("global-hooks/hooks/a.wasm", of_helm)], 1, "beforeHelm never comes");
+    once(&[plain, ("global-hooks/hooks/a.wasm", of_helm)], 1, "beforeHelm never runs");
     once(
         &[("modules/a/templates/a.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: a, namespace: default}}")],
         6,

@@ -110,6 +110,6 @@ fn a_module_that_waits_says_for_whom() {
     rig.wish("c", |it| it.enabled = Some(true));
     assert_eq!(
         says(&mut rig, "c"),
-        "it was disabled, and the next converge decides anew; held up by the failure of module/global"
+        "it was disabled, and the next converge evaluates it again; held up by the failure of module/global"
     );
 }

@@ -82,7 +82,7 @@ async fn admission_webhooks_stay_within_their_grant_and_go_with_their_module() {
     for what in ["panic", "spin"] {
         assert!(!creation(&site, here, told("stamp", what), "accepted").await.contains("hello"));
     }
-    creation(&site, here, told("guard", "write"), "nor change values").await;
+    creation(&site, here, told("guard", "write"), "cannot request operations or change values").await;
     let secret = json!({"metadata": told("guard", "panic"), "data": {"key": "dG9wLXNlY3JldA=="}});
     let path = format!("/api/v1/namespaces/{here}/secrets?dryRun=All");
     assert!(!answers(&site, "POST", &path, secret, "panicked").await.contains("dG9w"));

@@ -471,13 +471,18 @@ async fn h32_a_failed_hook_says_how_its_pod_ended_and_what_it_said() {
     let said = json!({"devcluster.barbless.dev/log": "one\ntwo\n"});
     let hook = hook.set("/spec/template/metadata/annotations", said);
     let failed = site.install(&with_hooks([hook.clone()])).await.unwrap_err();
-    for part in ["42", "container main said: one | two"] {
+    for part in ["42", "container main logged: one | two"] {
         assert!(failed.message.contains(part), "{failed:?}");
     }
     assert!(!site.has(&hook).await, "it was asked before it was deleted");
     let quiet = hook.note("helm.sh/hook-output-log-policy", "hook-succeeded");
     let failed = site.upgrade(&with_hooks([quiet.hook("pre-upgrade")])).await.unwrap_err();
-    assert!(failed.message.contains("42") && !failed.message.contains("said"), "{failed:?}");
+    assert!(
+        failed.message.contains("42")
+            && !failed.message.contains("logged")
+            && !failed.message.contains("container logs"),
+        "{failed:?}"
+    );
 }
 
 /// Ours: a Job is made anew, so that its changed template is no error.

@@ -143,7 +143,7 @@ async fn a_misspelled_bundle_stops_the_start() {
     let modules = format!("--modules={}", site.stage.path("platform").display());
     let report = config(&site.stage, &[&modules, "--bundle=Defualt"]).unwrap_err();
     assert_eq!(report.code, "UnknownBundle");
-    assert!(report.hint.unwrap().contains("did you mean 'default'"));
+    assert!(report.hint.unwrap().contains("did you mean 'Default'"));
     site.put("modules", &PackageSource::new().with("values-minimal.yaml", ""));
     config(&site.stage, &[&modules, "--bundle=Minimal"]).unwrap();
     platform_recovers(&site).await;

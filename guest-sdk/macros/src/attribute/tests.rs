@@ -46,8 +46,8 @@ fn an_order_is_for_all_bindings_without_their_own() {
         other => panic!("{other:?}"),
     });
     assert_eq!(orders.collect::<Vec<_>>(), [("on-startup", 7), ("before-helm", -3), ("after-helm", 7)]);
-    assert!(bad(quote!(schedule = "* * * * *", order = 7)).contains("belongs to a lifecycle binding"));
-    assert!(bad(quote!(before_helm = 1, order = 7)).contains("belongs to a lifecycle binding"));
+    assert!(bad(quote!(schedule = "* * * * *", order = 7)).contains("applies to lifecycle bindings"));
+    assert!(bad(quote!(before_helm = 1, order = 7)).contains("applies to lifecycle bindings"));
 }
 
 #[test]
@@ -151,29 +151,29 @@ fn mistakes_are_explained() {
     let table = [
         (quote!(), "at least one binding"),
         (quote!(queue = "main"), "at least one binding"),
-        (quote!(before_helmet), "unknown word `before_helmet`; expected a binding"),
-        (quote!(before_helm, before_helm), "this binding stands here twice"),
-        (quote!(before_helm, name = "a", name = "b"), "`name` stands here twice"),
+        (quote!(before_helmet), "unknown argument `before_helmet`; expected a binding"),
+        (quote!(before_helm, before_helm), "duplicate binding"),
+        (quote!(before_helm, name = "a", name = "b"), "duplicate `name`"),
         (quote!(before_helm, name = "a b"), "1 to 253 letters"),
         (quote!(before_helm, name = ""), "1 to 253 letters"),
-        (quote!(before_helm, queue = ""), "may not be empty"),
-        (quote!(before_helm(orders = 1)), "unknown word `orders`; expected `order`"),
+        (quote!(before_helm, queue = ""), "must not be empty"),
+        (quote!(before_helm(orders = 1)), "unknown argument `orders`; expected `order`"),
         (quote!(before_helm, order = 5_000_000_000), "number too large"),
         (quote!(before_helm after_helm), "expected `,`"),
         (quote!(on_startup, rate_limit(burst = 1)), "needs `min_interval_ms`"),
-        (quote!(on_startup, rate_limit(min_interval_ms = 1, burst = 0)), "`burst` is at least 1"),
+        (quote!(on_startup, rate_limit(min_interval_ms = 1, burst = 0)), "`burst` must be at least 1"),
         (quote!(schedule = "* * *"), "this one has 3"),
         (quote!(schedule(name = "a")), "`schedule` needs `crontab"),
         (quote!(schedule(name = "a", crontab = "@daily"), schedule(name = "a", crontab = "@daily")), "two schedules"),
         (quote!(kubernetes(api_version = "v1", kind = "Pod")), "`kubernetes` needs `name"),
         (quote!(kubernetes(name = "a", kind = "Pod")), "`kubernetes` needs `api_version"),
         (quote!(kubernetes(name = "a", api_version = "v1")), "`kubernetes` needs `kind"),
-        (in_kubernetes(quote!(label("a" = "b"))), "unknown word `label`"),
+        (in_kubernetes(quote!(label("a" = "b"))), "unknown argument `label`"),
         (in_kubernetes(quote!(fields("metadata.name"))), "write `/metadata/name`"),
         (in_kubernetes(quote!(fields())), "at least one JSON pointer"),
         (in_kubernetes(quote!(fields("/a"), jq = ".")), "only one of"),
-        (in_kubernetes(quote!(events(created))), "unknown word `created`; expected `added`"),
-        (in_kubernetes(quote!(events(added, added))), "`added` stands here twice"),
+        (in_kubernetes(quote!(events(created))), "unknown argument `created`; expected `added`"),
+        (in_kubernetes(quote!(events(added, added))), "duplicate `added`"),
         (in_kubernetes(quote!(labels("a"))), "after a label comes"),
         (in_kubernetes(quote!(labels("a" like "b"))), "after a label comes"),
         (in_kubernetes(quote!(labels("a" in ()))), "at least one value"),

@@ -101,7 +101,7 @@ fn functions_of_another_shape_are_refused() {
                     Ok(())
                 }
             ),
-            "not `async`",
+            "cannot be `async`",
         ),
         (
             quote!(
@@ -109,7 +109,7 @@ fn functions_of_another_shape_are_refused() {
                     Ok(())
                 }
             ),
-            "no generics",
+            "generics are not supported",
         ),
         (
             quote!(
@@ -117,7 +117,7 @@ fn functions_of_another_shape_are_refused() {
                     Ok(())
                 }
             ),
-            "other arguments",
+            "wrong arguments",
         ),
         (
             quote!(
@@ -125,7 +125,7 @@ fn functions_of_another_shape_are_refused() {
                     Ok(())
                 }
             ),
-            "other arguments",
+            "wrong arguments",
         ),
         (
             quote!(
@@ -133,7 +133,7 @@ fn functions_of_another_shape_are_refused() {
                     Ok(())
                 }
             ),
-            "other arguments",
+            "wrong arguments",
         ),
         (
             quote!(

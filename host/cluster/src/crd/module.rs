@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{ApplicationStatus, Condition, Maintenance, free_form};
 
-/// What a user wants of the module of the same name, or of the global values if the name is `global`.
+/// The desired state of the module of the same name, or of the global values if the name is `global`.
 #[derive(CustomResource, Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -21,10 +21,10 @@ use super::{ApplicationStatus, Condition, Maintenance, free_form};
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message")
 )]
 pub struct ModuleConfigSpec {
-    /// Whether the module runs; the platform decides if absent.
+    /// Whether the module is enabled. If unset, the platform's bundle and values decide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// Version of the schema that the settings are written in; the latest if absent.
+    /// Version of the schema that the settings are written in. Defaults to the latest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1, max = 1_000_000))]
     pub version: Option<u32>,
@@ -32,22 +32,22 @@ pub struct ModuleConfigSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub settings: Option<Value>,
-    /// Leave resources alone.
+    /// Maintenance mode. Stops reconciliation of the module's objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
 }
 
-/// Whether a ModuleConfig was accepted. What became of the module is in its Module.
+/// Whether a ModuleConfig was accepted. The state of the module is in its Module resource.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ModuleConfigStatus {
-    /// Generation of the object that this is about.
+    /// The generation that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Version of the schema that the settings were converted to.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub version: String,
-    /// Why it is refused.
+    /// Why the ModuleConfig was rejected.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// The condition `Accepted`.
@@ -56,7 +56,7 @@ pub struct ModuleConfigStatus {
     pub conditions: Vec<Condition>,
 }
 
-/// A module that the operator has. The operator writes this; users write a ModuleConfig.
+/// A module known to the operator. The operator writes this; users write a ModuleConfig.
 #[derive(CustomResource, Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "deckhouse.io",
@@ -77,6 +77,6 @@ pub struct ModuleSpec {
     pub namespace: String,
     /// Critical modules of lower weight run first.
     pub weight: i64,
-    /// It runs before all others.
+    /// Whether the module is critical. Critical modules run before all others.
     pub critical: bool,
 }

@@ -37,10 +37,13 @@ pub(super) async fn patch(jq: &dyn Jq, program: &str, object: &Value) -> Result<
     let mut outputs = jq.evaluate(program, &input).await.map_err(|failure| unfit(failure.reason, failure.message))?;
     let count = outputs.len();
     let (Some(mut patched), None) = (outputs.pop(), outputs.pop()) else {
-        return Err(unfit("BadPatch", format_args!("the jq program gives {count} outputs; a patch needs just one")));
+        return Err(unfit(
+            "BadPatch",
+            format_args!("the jq program produced {count} outputs; a patch needs exactly one"),
+        ));
     };
     if !patched.is_object() {
-        return Err(unfit("BadPatch", "what the jq program gives is no object"));
+        return Err(unfit("BadPatch", "the output of the jq program is not an object"));
     }
     check_depth(&patched)?;
     check_size(&patched)?;

@@ -35,7 +35,7 @@ pub(super) fn merge(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
 /// Applies a JSON patch (RFC 6902) to an object.
 pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
     let json_patch::Patch(operations) = serde_json::from_value(patch.clone())
-        .map_err(|error| unfit("BadPatch", format_args!("no JSON patch: {error}")))?;
+        .map_err(|error| unfit("BadPatch", format_args!("invalid JSON patch: {error}")))?;
     if operations.len() > JSON_PATCH_STEPS {
         return Err(unfit("PatchTooLarge", format_args!("more than {JSON_PATCH_STEPS} operations in one JSON patch")));
     }
@@ -70,7 +70,7 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
         })?;
     }
     if !object.is_object() {
-        return Err(unfit("BadPatch", "the result is no object"));
+        return Err(unfit("BadPatch", "the result is not an object"));
     }
     check_size(&object)?;
     Ok(object)

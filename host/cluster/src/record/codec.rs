@@ -185,20 +185,21 @@ fn unpack(holder: &Value) -> Result<Map<String, Value>, String> {
     // A Secret puts its own base64 around that of Helm.
     let packed = match holder.get("kind").and_then(Value::as_str) {
         Some("ConfigMap") => data.as_bytes().to_vec(),
-        _ => STANDARD.decode(data).map_err(|error| format!("data.release is no base64: {error}"))?,
+        _ => STANDARD.decode(data).map_err(|error| format!("data.release is not valid base64: {error}"))?,
     };
-    let packed = STANDARD.decode(packed.trim_ascii()).map_err(|error| format!("the payload is no base64: {error}"))?;
+    let packed =
+        STANDARD.decode(packed.trim_ascii()).map_err(|error| format!("the payload is not valid base64: {error}"))?;
     let mut unpacked = Vec::new();
     if packed.starts_with(&[0x1f, 0x8b]) {
         let mut unpacker = flate2::read::GzDecoder::new(packed.as_slice()).take(RECORD_UNPACKED_BYTES + 1);
-        unpacker.read_to_end(&mut unpacked).map_err(|error| format!("the payload is no gzip: {error}"))?;
+        unpacker.read_to_end(&mut unpacked).map_err(|error| format!("the payload is not valid gzip: {error}"))?;
         if unpacked.len() as u64 > RECORD_UNPACKED_BYTES {
             return Err(format!("the payload unpacks to more than {RECORD_UNPACKED_BYTES} bytes"));
         }
     } else {
         unpacked = packed;
     }
-    serde_json::from_slice(&unpacked).map_err(|error| format!("the payload is no release: {error}"))
+    serde_json::from_slice(&unpacked).map_err(|error| format!("the payload is not a release: {error}"))
 }
 
 /// The record in a Secret or ConfigMap.
@@ -210,7 +211,7 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
     let release = Fields(&document);
     let (name, namespace) = (release.text("/name"), release.text("/namespace"));
     if name != application.name() || namespace != application.namespace() {
-        return Err(format!("it is of release {namespace}.{name}"));
+        return Err(format!("it belongs to release {namespace}.{name}"));
     }
     let revision =
         release.number("/version").and_then(|number| u32::try_from(number).ok()).ok_or("it has no version")?;

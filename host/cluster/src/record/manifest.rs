@@ -197,7 +197,10 @@ pub(super) fn read(manifest: &str, ours: bool, left: &mut Budget) -> Result<Vec<
         for text in split(manifest) {
             let source = text.lines().find_map(|line| line.strip_prefix(SOURCE)).map(str::to_owned);
             let value = parse(&text, ours, left).map_err(|why| {
-                format!("the manifest of {:?} is no YAML: {why}", source.as_deref().unwrap_or("an unknown template"))
+                format!(
+                    "the manifest of {:?} is not valid YAML: {why}",
+                    source.as_deref().unwrap_or("an unknown template")
+                )
             })?;
             expand(value, source.as_ref(), &mut documents);
             if documents.len() > OBJECTS_MAX {
@@ -280,7 +283,7 @@ fn parse(text: &str, ours: bool, left: &mut Budget) -> Result<Value, String> {
     }
     let value = barbless_yaml::from_str(content, options)
         .map_err(|error| error.without_snippet().to_string().lines().next().unwrap_or_default().to_owned())?;
-    if left.pay(&value) { Ok(value) } else { Err("the documents repeat themselves too often".to_owned()) }
+    if left.pay(&value) { Ok(value) } else { Err("the documents expand too many YAML aliases".to_owned()) }
 }
 
 /// A document from its first line on that is neither blank nor a comment.

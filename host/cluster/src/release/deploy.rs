@@ -249,7 +249,7 @@ impl Cluster {
                     match self.release_heartbeat(record, Timestamp::now()).await {
                         // A missed sign of life is made up for by the next.
                         Err(RecordError::Request(error)) => {
-                            tracing::warn!(application = %record.application, error = error.chain(), "no sign of life");
+                            tracing::warn!(application = %record.application, error = error.chain(), "failed to renew the release heartbeat");
                             Ok(())
                         }
                         beaten => beaten,

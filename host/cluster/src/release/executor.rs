@@ -427,8 +427,8 @@ impl<'r> Performance<'r> {
                 Readiness::Waiting(why) | Readiness::Failed(why) => why,
             },
             (Goal::Ready | Goal::Present, _) => "it is not ready".to_owned(),
-            (Goal::Ended { .. }, _) => "it has not ended".to_owned(),
-            (Goal::Gone { .. }, _) => "it is still there".to_owned(),
+            (Goal::Ended { .. }, _) => "it has not finished".to_owned(),
+            (Goal::Gone { .. }, _) => "it still exists".to_owned(),
             (Goal::Established, _) => "it is not established".to_owned(),
         };
         let no_activity = match goal {
@@ -448,7 +448,7 @@ impl<'r> Performance<'r> {
         let who = Waiting::Asked(self.asks);
         self.answers.insert(self.asks, (step, done));
         let why = match goal {
-            Goal::Gone { .. } => format!("{target} is still there"),
+            Goal::Gone { .. } => format!("{target} still exists"),
             _ => format!("{target} is not ready"),
         };
         self.execution.waiting(step, &why);
@@ -638,7 +638,7 @@ impl<'r> Performance<'r> {
             }
         });
         if drained.await.is_err() {
-            tracing::warn!(application = %self.run.application(), "requests are given up that had no answer");
+            tracing::warn!(application = %self.run.application(), "abandoning requests that got no response");
         }
         if timed_out.is_some() {
             // Whoever has not ended in time has failed.
@@ -662,7 +662,7 @@ impl<'r> Performance<'r> {
                             Some(target) => Box::new(target.clone()),
                             None => continue,
                         },
-                        why: format!("the time is up: {why}"),
+                        why: format!("timed out: {why}"),
                     },
                 );
             }
@@ -736,12 +736,12 @@ impl<'r> Performance<'r> {
                         run.tell(Progress::Deleting { target: target.clone() })
                     }
                     Ok(_) => {}
-                    Err(error) => tracing::warn!(%target, error = error.chain(), "cannot delete what failed"),
+                    Err(error) => tracing::warn!(%target, error = error.chain(), "cannot delete a failed object"),
                 }
             }
         };
         if tokio::time::timeout(CLEAN_UP, deletions).await.is_err() {
-            tracing::warn!(application = %run.application(), "not all that failed could be deleted in time");
+            tracing::warn!(application = %run.application(), "not all failed objects could be deleted in time");
         }
     }
 }

@@ -25,15 +25,15 @@ impl Run<'_> {
                 let output =
                     self.cluster.container_log(&target.namespace, &speaker.pod, &speaker.container, false).await?;
                 if let Some(words) = last_words(&output) {
-                    said.push_str(&format!("; Pod {}, container {} said: {words}", speaker.pod, speaker.container));
+                    said.push_str(&format!("; Pod {}, container {} logged: {words}", speaker.pod, speaker.container));
                 }
             }
             Ok::<String, Error>(said)
         };
         match tokio::time::timeout(OUTPUT_WAIT, asking).await {
             Ok(Ok(said)) => said,
-            Ok(Err(error)) => format!("; what its containers said cannot be read: {}", error.chain()),
-            Err(_) => "; what its containers said could not be read in time".to_owned(),
+            Ok(Err(error)) => format!("; its container logs cannot be read: {}", error.chain()),
+            Err(_) => "; its container logs could not be read in time".to_owned(),
         }
     }
 

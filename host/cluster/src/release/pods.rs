@@ -155,7 +155,7 @@ impl Failures {
         let failures = counted.map(|pod| pod.failures.count()).fold(0, u32::saturating_add);
         (failures > allowed).then(|| {
             let times = if failures == 1 { "once".to_owned() } else { format!("{failures} times") };
-            format!("its Pods failed {times}, more than the {allowed} that it may")
+            format!("its Pods failed {times}, more than the {allowed} allowed")
         })
     }
 }

@@ -45,7 +45,7 @@ impl Run<'_> {
         match self.cluster.delete_in(&at, propagation, Some(&uid)).await {
             Ok(true) => Ok(Ended { deleted: Some(uid), ..Ended::of(Outcome::Deleted) }),
             Ok(false) => Ok(Ended::of(Outcome::Done)),
-            Err(error) if error.is_lost_race() => Ok(Ended::left("another object took its place")),
+            Err(error) if error.is_lost_race() => Ok(Ended::left("it was replaced by another object")),
             Err(error) => Err(error.into()),
         }
     }
@@ -93,7 +93,7 @@ impl Run<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(Ended::left("another object took its place"))
+        Ok(Ended::left("it was replaced by another object"))
     }
 
     /// Deletes what is to be made anew, and waits until it is gone. It is known to be ours.
@@ -106,7 +106,7 @@ impl Run<'_> {
         let propagation = Directives::of(live).propagation.unwrap_or(Propagation::Background);
         let failed = |why: String| ReleaseError::ObjectFailed { target: Box::new(target.clone()), why };
         if is_kept(live) && Directives::of(live).ownership == barbless_domain::release::Ownership::Release {
-            return Err(failed("it has to be made anew, and its resource policy keeps it".to_owned()));
+            return Err(failed("it must be recreated, and its resource policy keeps it".to_owned()));
         }
         let ended = self.delete_applied(target, metadata(live, "uid").map(str::to_owned), propagation).await?;
         match (ended.outcome, ended.deleted) {

@@ -322,7 +322,7 @@ impl<'a> Waiter<'a> {
                     .collect()
             }
             WatchEvent::Failed { reason, message } => {
-                tracing::warn!(gvk = %watched.gvk, reason, message, "the watch of objects that are waited for is interrupted");
+                tracing::warn!(gvk = %watched.gvk, reason, message, "the readiness watch was interrupted");
                 let unserved = reason == "KindNotServed";
                 let why = format!("it cannot be observed: {message} ({reason})");
                 self.waiting_in(watched)
@@ -369,7 +369,7 @@ impl<'a> Waiter<'a> {
         let verdict = match (&wanted.goal, object) {
             (Goal::Gone { uid: wanted }, Some(object)) if uid == Some(wanted) && !deleted => {
                 Verdict::Pending(match finalizers(object) {
-                    held if held.is_empty() => "it is still there".to_owned(),
+                    held if held.is_empty() => "it still exists".to_owned(),
                     held => format!("it is held by finalizers {}", held.join(", ")),
                 })
             }
@@ -384,9 +384,9 @@ impl<'a> Waiter<'a> {
             },
             (Goal::Ended { .. }, None) => Verdict::Doubtful,
             (Goal::Established, Some(object)) if !deleted => established(object),
-            (Goal::Established | Goal::Present, None) => Verdict::Pending("it is not there".to_owned()),
-            (Goal::Ready, None) => Verdict::Pending("it is gone, or its labels are".to_owned()),
-            (Goal::Ready, Some(_)) if deleted => Verdict::Pending("it is gone, or its labels are".to_owned()),
+            (Goal::Established | Goal::Present, None) => Verdict::Pending("it does not exist".to_owned()),
+            (Goal::Ready, None) => Verdict::Pending("it was deleted or lost its labels".to_owned()),
+            (Goal::Ready, Some(_)) if deleted => Verdict::Pending("it was deleted or lost its labels".to_owned()),
             (Goal::Established | Goal::Present, Some(_)) if deleted => Verdict::Pending("it is gone".to_owned()),
             (Goal::Ready | Goal::Present, Some(object)) => match (self.run.options.ready)(object) {
                 Readiness::Ready => Verdict::Done,
@@ -573,7 +573,7 @@ pub(super) fn outcome(object: &Value) -> Verdict {
     match text(status, "phase").as_str() {
         "Succeeded" => Verdict::Done,
         "Failed" => Verdict::Failed(format!("the Pod failed: {} {}", text(status, "reason"), text(status, "message"))),
-        _ => Verdict::Pending("it has not ended".to_owned()),
+        _ => Verdict::Pending("it has not finished".to_owned()),
     }
 }
 

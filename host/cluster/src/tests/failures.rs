@@ -37,7 +37,7 @@ async fn pods_that_fail_too_often_fail_the_release_at_once() {
         let ReleaseError::ObjectFailed { target, why } = &error else { panic!("{error:?}") };
         assert_eq!(target.name, "web");
         let count = allowed.unwrap_or("1");
-        for part in [&format!("more than the {count} that it may"), "Pod web-", "container main", "exit code 137"] {
+        for part in [&format!("more than the {count} allowed"), "Pod web-", "container main", "exit code 137"] {
             assert!(why.contains(part), "{part}: {why}");
         }
         assert!(drain(&mut events).iter().any(|it| matches!(it, Progress::PodFailing(_))), "it was named before");
@@ -86,7 +86,7 @@ async fn an_upgrade_mends_what_fails() {
     // Long enough for the old Pod to fail again and again.
     mended["spec"]["template"]["metadata"]["annotations"] = json!({"devcluster.barbless.dev/after": "1s"});
     let plan = plan_for(&cluster, vec![mended], &plan.inventory()).await;
-    cluster.apply_release(&plan, &options(SOON).0).await.expect("it is mended");
+    cluster.apply_release(&plan, &options(SOON).0).await.expect("it is fixed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,7 +147,7 @@ async fn a_failed_hook_says_what_its_containers_said_last() {
         let error = cluster.apply_release(&plan, &options(SOON).0).await.expect_err("it fails");
         assert_eq!(error.reason(), "HelmHookFailed");
         let text = error.to_string();
-        let said = "container main said: connecting | \\u{1b}[31mno such table: users";
+        let said = "container main logged: connecting | \\u{1b}[31mno such table: users";
         assert_eq!(text.contains(said), shown, "{text}");
         assert!(
             cluster.read(&reference("batch/v1", "Job", "demo", "mig")).await.is_none(),
@@ -169,5 +169,5 @@ async fn a_pod_of_others_that_wears_the_label_of_a_hook_is_not_asked() {
         .await;
     let plan = plan_for(&cluster, vec![failing_hook("bad", json!({}))], &[]).await;
     let error = cluster.apply_release(&plan, &options(SOON).0).await.expect_err("it fails").to_string();
-    assert!(error.contains("said: bad") && !error.contains("password"), "{error}");
+    assert!(error.contains("logged: bad") && !error.contains("password"), "{error}");
 }

@@ -221,7 +221,7 @@ async fn an_api_server_that_never_answers_ends_with_the_deadline() {
     let (options, _events) = super::options(Duration::from_millis(200));
     let error = silent.apply_release(&plan, &options).await.expect_err("a time-out");
     assert_eq!(error.reason(), "ApplyTimedOut");
-    assert!(error.to_string().starts_with("the API server did not answer in time"), "{error}");
+    assert!(error.to_string().starts_with("the API server did not respond within"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -283,7 +283,7 @@ async fn no_request_waits_for_ever() {
     });
     let cluster = Cluster::new(kube::Client::new(forgetful, "default"));
     let read = cluster.get(&reference("v1", "ConfigMap", "demo", "c")).await.expect_err("no answer");
-    assert_eq!(read.to_string(), "cannot get ConfigMap demo/c: the API server did not answer within 60 s");
+    assert_eq!(read.to_string(), "cannot get ConfigMap demo/c: the API server did not respond within 60 s");
     let listed = cluster.list(&gvk("v1", "ConfigMap"), Some("demo"), "").await.expect_err("no answer");
     assert_eq!(listed.reason(), "ApiTimedOut");
     let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}});

@@ -98,7 +98,7 @@ async fn what_comes_changes_stays_and_goes_is_foreseen() {
     assert_eq!((&by_name("old").role, &by_name("old").outlook), (&Role::Dropped, &Outlook::Deleted));
     assert!(matches!(by_name("kept").outlook, Outlook::Left(_)));
     assert_eq!(by_name("kept").role, Role::Kept);
-    assert!(matches!(&by_name("gone").outlook, Outlook::Left(why) if why.contains("gone")), "{:?}", by_name("gone"));
+    assert!(matches!(&by_name("gone").outlook, Outlook::Left(why) if why.contains("deleted")), "{:?}", by_name("gone"));
 }
 
 #[tokio::test]

@@ -245,7 +245,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
             assert_eq!(shown(&failed), "failed ApiTimedOut");
             let WatchEvent::Failed { message, .. } = failed else { panic!("{failed:?}") };
             let what = if answered == 1 { "watch" } else { "list" };
-            assert!(message.contains(&format!("the API server has not answered a {what} for")), "{message}");
+            assert!(message.contains(&format!("the API server has not responded to a {what} for")), "{message}");
         }
         devcluster.heal();
         known.put(config_map("b", json!({}))).await;

@@ -29,7 +29,7 @@ impl Default for Patience {
 
 /// The API server has not answered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the API server has not answered a {what} for {} s", .waited.as_secs())]
+#[error("the API server has not responded to a {what} for {} s", .waited.as_secs())]
 pub(crate) struct Unanswered {
     what: &'static str,
     waited: Duration,

@@ -344,7 +344,7 @@ impl<'a> Call<'a> {
         match failure {
             Failure::Refused(error) => Err(error),
             Failure::Call(why) if text(self.hook, &["failurePolicy"]) == "Ignore" => {
-                tracing::warn!(webhook = self.name(), why, "a webhook could not be asked and is ignored");
+                tracing::warn!(webhook = self.name(), why, "a webhook call failed and is ignored");
                 Ok(())
             }
             Failure::Call(why) => Err(internal(format!("failed calling webhook {:?}: {why}", self.name()))),

@@ -491,7 +491,8 @@ fn cut_short(response: Response, life: Duration, breaks: bool) -> Response {
     }
     let (parts, body) = response.into_parts();
     let deadline = Instant::now() + life;
-    let reset = || std::io::Error::new(std::io::ErrorKind::ConnectionReset, "the connection was cut by the weather");
+    let reset =
+        || std::io::Error::new(std::io::ErrorKind::ConnectionReset, "the connection was reset by fault injection");
     let stream = futures::stream::unfold(Flow::On(body.into_data_stream()), move |flow| async move {
         let mut events = match flow {
             Flow::On(events) => events,

@@ -170,7 +170,7 @@ impl Disk {
     pub(crate) fn close(self) {
         drop(self.queue);
         if self.thread.join().is_err() {
-            tracing::error!("the writer of the data file ended by a panic");
+            tracing::error!("the data file writer panicked");
         }
     }
 }

@@ -43,7 +43,7 @@ pub fn describe(package: &Package, changelog: Option<&[u8]>) -> Result<Value, Fa
     }
     let status = json!({"packageMetadata": metadata, "packageSchemas": schemas});
     if status.to_string().len() > PUBLISHED_BYTES {
-        let message = format!("manifest, changelog and schemas have more than {PUBLISHED_BYTES} bytes");
+        let message = format!("manifest, changelog and schemas exceed {PUBLISHED_BYTES} bytes");
         return Err(Failure::new("MetadataTooLarge", message).hint("shorten descriptions and examples"));
     }
     Ok(status)
@@ -77,7 +77,7 @@ pub fn confirm(id: &VersionId, source: &PackageSource) -> Result<(), Failure> {
     match identify(id.repository(), source) {
         Some(found) if found != *id => {
             let file = if source.is_chart() { CHART } else { MANIFEST };
-            let message = format!("its {file} is that of {} v{}", found.package(), found.version());
+            let message = format!("its {file} describes {} v{}", found.package(), found.version());
             Err(Failure::new("BundleMismatch", message).hint("publish the bundle under its own name and version"))
         }
         _ => Ok(()),

@@ -71,7 +71,7 @@ impl Credentials {
             let host = key.rsplit("://").next().and_then(|rest| rest.split('/').next()).unwrap_or(key);
             if matches!(host, "index.docker.io" | "registry-1.docker.io") { "docker.io" } else { host }
         }
-        let config: Value = serde_json::from_slice(config).map_err(|_| bad_credentials("is no JSON"))?;
+        let config: Value = serde_json::from_slice(config).map_err(|_| bad_credentials("is not valid JSON"))?;
         let mut entries = config["auths"].as_object().into_iter().flatten();
         let Some((_, entry)) = entries.find(|(key, _)| host_of(key) == host_of(host)) else { return Ok(None) };
         if text(entry, "/auth").is_empty() {
@@ -111,7 +111,7 @@ impl Access {
                 ca: String::new(),
                 credentials: None,
             }),
-            _ => Err(Failure::new("BadAddress", "the address of the registry is not HOST[:PORT]/PATH")
+            _ => Err(Failure::new("BadAddress", "the registry address is not HOST[:PORT]/PATH")
                 .hint("for example registry.example.com/packages: lower case, without scheme and tag")),
         }
     }
@@ -127,8 +127,9 @@ impl Access {
         let mut credentials = Credentials::given(text(registry, "/login"), text(registry, "/password"));
         let config: String = text(registry, "/dockerCfg").split_whitespace().collect();
         if credentials.is_none() && !config.is_empty() {
-            let config =
-                STANDARD.decode(config).map_err(|_| bad_credentials("of spec.registry.dockerCfg is not in base64"))?;
+            let config = STANDARD
+                .decode(config)
+                .map_err(|_| bad_credentials("of spec.registry.dockerCfg is not valid base64"))?;
             credentials = Credentials::from_docker_config(&config, &access.host)?;
         }
         Ok(Self {

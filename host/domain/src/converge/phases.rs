@@ -168,7 +168,7 @@ impl Scheduler {
             let message =
                 format!("afterAll hooks changed the global values in {} converges in a row", self.repeats + 1);
             Failure::new("ConvergeLoop", message)
-                .hint("modules do not see the last change: let the hooks set the same values for the same cluster")
+                .hint("modules do not see the last change: make the hooks set the same values for the same cluster")
         });
         self.tell(ModuleId::GLOBAL, Event::Unsettled(why));
         // A frozen module suggests an incomplete folder, so the modules that the folder lacks are not purged.

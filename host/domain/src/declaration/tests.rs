@@ -101,39 +101,44 @@ fn all_problems_are_reported_with_hook_and_binding() {
     let expected = [
         "BadName: hooks/a.wasm: wrong.queue: the name of a queue cannot end with '/sync'",
         "BadRateLimit: hooks/a.wasm: wrong.rateLimit.burst: the burst must be between 1 and 10000, not 0",
-        "BadRateLimit: hooks/a.wasm: wrong.rateLimit.minIntervalMs: 18446744073709551615 ms between two runs are more than a day",
+        "BadRateLimit: hooks/a.wasm: wrong.rateLimit.minIntervalMs: the minimum interval of 18446744073709551615 ms is longer than a day",
         "BadSchedule: hooks/a.wasm: wrong.bindings[0].crontab: schedule \"* * * * 7\" is not valid at character 9: the day of \
          the week 7 is not between 0 and 6",
-        "BadName: hooks/a.wasm: wrong.bindings[1].name: the name 'bad name' of the kubernetes binding may hold letters, \
-         digits, '-', '_', '.' and '/' only",
-        "BadKind: hooks/a.wasm: wrong.bindings[1].kind: 'config-map' is no kind: only up to 63 letters and digits are allowed",
-        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'a' is there twice",
-        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'b*' is no name of an object",
-        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: '' is no name of an object",
-        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[0]: '-x' is no name of a label",
-        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[1]: 'UPPER.io/x' is no name of a label",
-        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[1]: 'not ok' is no value of a label",
-        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[3]: the label 'a' is there twice",
+        "BadName: hooks/a.wasm: wrong.bindings[1].name: the name 'bad name' of the kubernetes binding may contain \
+         only letters, digits, '-', '_', '.' and '/'",
+        "BadKind: hooks/a.wasm: wrong.bindings[1].kind: 'config-map' is not a valid kind: only up to 63 letters and \
+         digits are allowed",
+        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'a' is listed twice",
+        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'b*' is not a valid object name",
+        "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: '' is not a valid object name",
+        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[0]: '-x' is not a valid label key",
+        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[1]: 'UPPER.io/x' is not a valid \
+         label key",
+        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[1]: 'not ok' is not a valid \
+         label value",
+        "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchLabels[3]: the label 'a' is listed twice",
         "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchExpressions[0]: In needs at least one value",
         "BadLabelSelector: hooks/a.wasm: wrong.bindings[1].labelSelector.matchExpressions[1]: Exists takes no values",
-        "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[0]: metadata.name and a name selector exclude each \
-         other",
-        "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[1]: 'a b' is no path of a field",
+        "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[0]: metadata.name and a name selector are \
+         mutually exclusive",
+        "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[1]: 'a b' is not a valid field path",
         "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[1]: the value is too long or has control characters",
         "BadFieldSelector: hooks/a.wasm: wrong.bindings[1].fieldSelector[2]: the namespace cannot be selected",
-        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: 'metadata' is no JSON pointer",
-        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: '/a' is there twice",
-        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: '/~3' is no JSON pointer",
-        "BadEvents: hooks/a.wasm: wrong.bindings[1].executeOnEvents: Added is there twice",
+        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: 'metadata' is not a JSON pointer",
+        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: '/a' is listed twice",
+        "BadPointer: hooks/a.wasm: wrong.bindings[1].filter: '/~3' is not a JSON pointer",
+        "BadEvents: hooks/a.wasm: wrong.bindings[1].executeOnEvents: Added is listed twice",
         "BadName: hooks/a.wasm: wrong.bindings[1].group: the name '' of the group is empty",
         "UnknownBinding: hooks/a.wasm: wrong.bindings[1].includeSnapshotsFrom: the hook has no kubernetes binding 'others'",
-        "DuplicateBinding: hooks/a.wasm: wrong.bindings[1].includeSnapshotsFrom: 'other' is there twice",
+        "DuplicateBinding: hooks/a.wasm: wrong.bindings[1].includeSnapshotsFrom: 'other' is listed twice",
         "JqBadProgram: hooks/a.wasm: wrong.bindings[2].filter: the jq program is empty",
-        "DuplicateBinding: hooks/a.wasm: wrong.bindings[4]: the stage 'afterHelm' is there twice",
-        "DuplicateBinding: hooks/a.wasm: wrong.bindings[5]: the schedule 's' is there twice",
-        "BadKind: hooks/a.wasm: wrong.bindings[6].kind: 'config-map' is no kind: only up to 63 letters and digits are allowed",
+        "DuplicateBinding: hooks/a.wasm: wrong.bindings[4]: the stage 'afterHelm' is declared twice",
+        "DuplicateBinding: hooks/a.wasm: wrong.bindings[5]: the schedule 's' is declared twice",
+        "BadKind: hooks/a.wasm: wrong.bindings[6].kind: 'config-map' is not a valid kind: only up to 63 letters and \
+         digits are allowed",
         "FilterMissing: hooks/a.wasm: wrong.bindings[6].filter: the component exports no filter",
-        "BadName: hooks/a.wasm: em pty.name: the name 'em pty' of the hook may hold letters, digits, '-', '_', '.' and '/' only",
+        "BadName: hooks/a.wasm: em pty.name: the name 'em pty' of the hook may contain only letters, digits, '-', \
+         '_', '.' and '/'",
         "NoBindings: hooks/a.wasm: em pty.bindings: it would never run: it has no binding",
         "DuplicateHook: hooks/a.wasm: wrong: the name 'wrong' is taken by another hook of this component",
     ];

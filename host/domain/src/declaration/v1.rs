@@ -102,14 +102,14 @@ pub fn load(source: &PackageSource) -> (BTreeMap<String, Configuration>, Vec<Pro
     let mut problems = Vec::new();
     let count = source.below(FOLDER).count();
     if count > HOOKS_PER_PACKAGE {
-        let message = format!("{count} files are more than {HOOKS_PER_PACKAGE}");
+        let message = format!("{count} files exceed the limit of {HOOKS_PER_PACKAGE}");
         problems.push(Problem::new("TooManyHooks", FOLDER, "", message));
         return (configurations, problems);
     }
     for path in source.below(FOLDER) {
         let hook = path.strip_prefix(FOLDER).and_then(|rest| rest.strip_suffix(ENDING));
         let Some(hook) = hook.filter(|hook| !hook.is_empty()) else {
-            let hint = format!("this folder holds one file for a hook: {FOLDER}<hook>{ENDING}");
+            let hint = format!("this folder holds one file per hook: {FOLDER}<hook>{ENDING}");
             problems.push(Problem::new("BadPath", path, "", format!("does not end in '{ENDING}'")).hint(hint));
             continue;
         };
@@ -158,7 +158,7 @@ fn unknown_hook(hook: &str, configuration: &Configuration, components: &[Compone
     names.sort_unstable();
     let hint = match nearest(hook, &names) {
         _ if names.is_empty() => "the package declares no hook at all".to_owned(),
-        Some(nearest) => format!("did you mean '{}'? The name of the file is that of the hook", shown(nearest)),
+        Some(nearest) => format!("did you mean '{}'? The file must be named after the hook", shown(nearest)),
         None => {
             let named: Vec<String> = names.iter().take(HOOKS_NAMED).map(|name| shown(name)).collect();
             let more = if names.len() > HOOKS_NAMED { ", …" } else { "" };
@@ -215,7 +215,7 @@ impl<'a> Parser<'a> {
         let document = self.reader.document;
         let root = At { pointer: String::new(), value: &document.value };
         if root.value.is_null() {
-            let hint = Some("it begins with `configVersion: v1`");
+            let hint = Some("start the file with `configVersion: v1`");
             self.report("MalformedYaml", "", "is empty", hint);
             return None;
         }
@@ -226,7 +226,7 @@ impl<'a> Parser<'a> {
             return None;
         }
         if root.value.get(LEGACY).is_some() {
-            let message = "is a key of the v0 form, which is not read";
+            let message = "is a key of the v0 format, which is not supported";
             self.report("UnknownKey", &join("", LEGACY), message, Some("use `kubernetes`"));
         }
         let rate_limit = self.member(&root, "settings").and_then(|node| self.settings(&node));
@@ -240,7 +240,7 @@ impl<'a> Parser<'a> {
         let kubernetes = self.section(&root, "kubernetes");
         let count = schedules.len().saturating_add(kubernetes.len()).saturating_add(bindings.len());
         if count > BINDINGS_PER_HOOK {
-            let message = format!("{count} bindings are more than {BINDINGS_PER_HOOK}");
+            let message = format!("{count} bindings exceed the limit of {BINDINGS_PER_HOOK}");
             self.report("TooManyBindings", "", message, Some("split the hook"));
             return None;
         }
@@ -264,11 +264,11 @@ impl<'a> Parser<'a> {
 
     /// Whether it makes sense to read on.
     fn version(&mut self, root: &At<'a>) -> bool {
-        let hint = Some("the form that is read is `configVersion: v1`");
+        let hint = Some("the supported format is `configVersion: v1`");
         match root.value.get("configVersion") {
             Some(Value::String(version)) if version == "v1" => true,
             Some(Value::String(version)) => {
-                let why = if version == "v0" { "the v0 form is not read" } else { "there is no such version" };
+                let why = if version == "v0" { "the v0 format is not supported" } else { "there is no such version" };
                 self.report("BadVersion", "/configVersion", format!("'{}': {why}", shown(version)), hint);
                 false
             }
@@ -277,11 +277,11 @@ impl<'a> Parser<'a> {
                 true
             }
             Some(value) => {
-                self.reader.bad_type(&At { pointer: "/configVersion".to_owned(), value }, "text");
+                self.reader.bad_type(&At { pointer: "/configVersion".to_owned(), value }, "a string");
                 true
             }
             None => {
-                let message = "the key 'configVersion' is missing: that would be the v0 form, which is not read";
+                let message = "the key 'configVersion' is missing: that means the v0 format, which is not supported";
                 self.report("MissingKey", "", message, hint);
                 true
             }
@@ -296,7 +296,7 @@ impl<'a> Parser<'a> {
     fn string(&mut self, node: &At<'a>) -> Option<&'a str> {
         let value: &'a Value = node.value;
         if value.as_str().is_none() {
-            self.reader.bad_type(node, "text");
+            self.reader.bad_type(node, "a string");
         }
         value.as_str()
     }
@@ -323,7 +323,7 @@ impl<'a> Parser<'a> {
         #[expect(clippy::cast_possible_truncation, reason = "the float is whole and below 2^53")]
         let number = node.value.as_i64().or_else(|| float.map(|float| float as i64));
         if number.is_none() {
-            self.reader.bad_type(node, "a whole number");
+            self.reader.bad_type(node, "an integer");
         }
         number
     }
@@ -351,7 +351,7 @@ impl<'a> Parser<'a> {
         let interval = interval.and_then(|interval| {
             let text = self.string(&interval)?;
             let Some(duration) = go_duration(text) else {
-                let message = format!("'{}' is no duration", shown(text));
+                let message = format!("'{}' is not a valid duration", shown(text));
                 let hint = Some("for example 30s or 1m30s");
                 self.report("BadRateLimit", &interval.pointer, message, hint);
                 return None;
@@ -400,7 +400,7 @@ impl<'a> Parser<'a> {
                 let pointer = own.map_or_else(|| node.pointer.clone(), |_| join(&node.pointer, "name"));
                 let place = dotted(&first.pointer);
                 let (message, hint) = match own {
-                    Some(name) => (format!("the name '{}' is taken by {place}", shown(name)), "names are unique"),
+                    Some(name) => (format!("the name '{}' is taken by {place}", shown(name)), "names must be unique"),
                     None => (format!("has the same name as {place}: '{default}'"), "give it a `name` of its own"),
                 };
                 self.report("DuplicateBinding", &pointer, message, Some(hint));
@@ -474,12 +474,12 @@ impl<'a> Parser<'a> {
         for other in policies {
             if other.queue.1 != first.queue.1 {
                 let (mine, own, place) = (shown(&other.queue.1), shown(&first.queue.1), &first.binding);
-                let message = format!("its queue is '{mine}', that of {place} is '{own}': a hook has one queue");
+                let message = format!("its queue is '{mine}', but {place} uses '{own}': a hook has one queue");
                 self.report("QueuesDiffer", &other.queue.0, message, Some("split the hook into one for each queue"));
             }
             if other.allow_failure.1 != first.allow_failure.1 {
                 let (mine, own, place) = (other.allow_failure.1, first.allow_failure.1, &first.binding);
-                let message = format!("allowFailure is {mine}, that of {place} is {own}: a hook has one policy");
+                let message = format!("allowFailure is {mine}, but {own} in {place}: a hook has one failure policy");
                 let hint = Some("split the hook into one that may fail and one that may not");
                 self.report("FailurePoliciesDiffer", &other.allow_failure.0, message, hint);
             }

@@ -18,7 +18,7 @@ impl Hooks {
     pub fn refuse_webhooks(&self) -> Result<(), Vec<Problem>> {
         let refused = |hook: &Hook| {
             let (kind, name) = hook.declaration.bindings.iter().find_map(|binding| binding.webhook())?;
-            let message = format!("the {} webhook '{name}' is not offered to applications", kind.as_str());
+            let message = format!("the {} webhook '{name}' is not available to applications", kind.as_str());
             Some(
                 problem("NotOffered", hook, message)
                     .hint("webhooks act on the whole cluster: move the hook to a module"),
@@ -56,7 +56,7 @@ pub(super) fn clashes<'a>(hooks: impl Iterator<Item = &'a Hook>) -> Vec<Problem>
         }
     }
     if names.len() > WEBHOOKS_PER_MODULE {
-        let message = format!("{} admission webhooks are more than {WEBHOOKS_PER_MODULE}", names.len());
+        let message = format!("{} admission webhooks exceed the limit of {WEBHOOKS_PER_MODULE}", names.len());
         problems.push(Problem::new("TooManyBindings", "hooks", "", message));
     }
     problems
@@ -85,7 +85,7 @@ impl Checker<'_> {
             match_conditions,
         } = binding;
         if !subdomain(name) || name.split('.').count() < 3 {
-            let message = format!("'{}' is no DNS name of at least three labels", shown(name));
+            let message = format!("'{}' is not a DNS name with at least three labels", shown(name));
             self.report("BadName", &self.field(path, "name"), message, Some("for example replicas.example.com"));
         }
         if !(1..=30).contains(timeout_seconds) {
@@ -95,7 +95,7 @@ impl Checker<'_> {
         if rules.is_empty() {
             self.report("BadRule", &at, "the webhook would never be called: it has no rule", None);
         } else if binding.resources().nth(WEBHOOK_RESOURCES).is_some() {
-            let message = format!("they name more than {WEBHOOK_RESOURCES} resources");
+            let message = format!("the rules name more than {WEBHOOK_RESOURCES} resources");
             self.report("BadRule", &at, message, Some("split the webhook"));
         }
         for (index, rule) in rules.iter().enumerate() {
@@ -144,7 +144,7 @@ impl Checker<'_> {
             let why = if name.is_empty() || !qualified(name) {
                 "needs a name of up to 63 letters, digits, '-', '_' and '.'".to_owned()
             } else if !seen.insert(name) {
-                "is there twice".to_owned()
+                "is declared twice".to_owned()
             } else if expression.trim().is_empty() || expression.len() > WEBHOOK_CONDITION_BYTES {
                 format!("needs an expression of up to {WEBHOOK_CONDITION_BYTES} bytes")
             } else {
@@ -163,7 +163,7 @@ impl Checker<'_> {
         let ConversionBinding { name, crd_name, conversions } = binding;
         self.name("conversion binding", &self.field(path, "name"), name);
         if !subdomain(crd_name) || crd_name.split('.').count() < 3 {
-            let message = format!("'{}' is no name of a CustomResourceDefinition", shown(crd_name));
+            let message = format!("'{}' is not a valid CRD name", shown(crd_name));
             self.report("BadName", &self.field(path, "crdName"), message, Some("for example baskets.example.com"));
         }
         let at = self.field(path, "conversions");
@@ -173,7 +173,7 @@ impl Checker<'_> {
         self.few(&at, conversions.len());
         for (index, (from, to)) in binding.steps().enumerate() {
             if !label(from) || !label(to) || from == to {
-                let message = format!("'{}' and '{}' are not two versions of the definition", shown(from), shown(to));
+                let message = format!("'{}' and '{}' are not two versions of the CRD", shown(from), shown(to));
                 self.report("BadConversion", &self.item(&at, index), message, Some("for example v1alpha1 and v1"));
             }
         }

@@ -20,13 +20,13 @@ pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'stat
     match gvk.group.as_str() {
         "deckhouse.io" if is_host_kind(application, &gvk.kind) => Some("the kind belongs to the host"),
         group if is_host_domain(group) => Some("the kind belongs to the host"),
-        "coordination.k8s.io" => Some("leases decide who leads"),
-        "apiextensions.k8s.io" => Some("definitions of kinds belong to the host"),
-        "authentication.k8s.io" => Some("the kind gives out or examines credentials"),
-        "authorization.k8s.io" => Some("the kind examines the rights of the host"),
-        _ if is("List") => Some("a list is no object: each object is one operation"),
-        "" if is("Binding") => Some("the kind is a way around a subresource"),
-        "policy" if is("Eviction") => Some("the kind is a way around a subresource"),
+        "coordination.k8s.io" => Some("Leases are reserved for leader election"),
+        "apiextensions.k8s.io" => Some("CRDs are managed by the host"),
+        "authentication.k8s.io" => Some("the kind issues or reviews credentials"),
+        "authorization.k8s.io" => Some("the kind reviews the host's RBAC permissions"),
+        _ if is("List") => Some("a List is not supported: use one operation per object"),
+        "" if is("Binding") => Some("the kind bypasses a subresource"),
+        "policy" if is("Eviction") => Some("the kind bypasses a subresource"),
         _ => None,
     }
 }

@@ -57,7 +57,7 @@ pub fn allows_object(application: &ApplicationId, operation: &Operation, object:
 
 fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> Checked {
     if !object.is_object() {
-        return refuse("BadOperation", operation, "the object is no JSON object", "give an object");
+        return refuse("BadOperation", operation, "the object is not a JSON object", "pass a JSON object");
     }
     let metadata = object.get("metadata");
     is_target(application, operation, object)?;
@@ -71,7 +71,7 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
                 "ForeignObject",
                 operation,
                 format!("the object belongs to application '{other}'"),
-                format!("set the label {INSTANCE_LABEL} to '{}', or leave it out", application.label()),
+                format!("set the label {INSTANCE_LABEL} to '{}', or omit it", application.label()),
             );
         }
     }
@@ -152,7 +152,7 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
     let target = &operation.target;
     let metadata = object.get("metadata");
     if metadata.is_some_and(|metadata| !metadata.is_object() && !metadata.is_null()) {
-        return refuse("BadOperation", operation, "metadata is no object", "write metadata as an object");
+        return refuse("BadOperation", operation, "metadata is not an object", "write metadata as an object");
     }
     let gvk = &target.gvk;
     let api_version = gvk.api_version();
@@ -177,7 +177,7 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
                     "ForeignNamespace",
                     operation,
                     format!("metadata.namespace of the object is not '{expected}'"),
-                    "leave the namespace out",
+                    "omit the namespace",
                 );
             }
             Some(_) => {
@@ -185,13 +185,13 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
                     "BadOperation",
                     operation,
                     format!("{field} of the object is not '{expected}'"),
-                    "the object and the target of an operation are the same",
+                    "the object must match the target of the operation",
                 );
             }
         }
     }
     if gvk.kind.ends_with("List") && object.get("items").is_some_and(Value::is_array) {
-        return refuse("BadOperation", operation, "the object is a list", "each object is one operation");
+        return refuse("BadOperation", operation, "the object is a list", "use one operation per object");
     }
     Ok(())
 }
@@ -212,21 +212,21 @@ fn given(application: &ApplicationId, operation: &Operation, object: &Value, clu
     let Some(metadata) = object.get("metadata").and_then(Value::as_object) else { return Ok(()) };
     let set = |field: &str| metadata.get(field).is_some_and(|value| !value.is_null() && *value != "");
     if cluster && set("namespace") {
-        return refuse("BadOperation", operation, "the kind is cluster-scoped and has no namespace", "leave it out");
+        return refuse("BadOperation", operation, "the kind is cluster-scoped and has no namespace", "omit it");
     }
     if set("generateName") {
         return refuse(
             "BadOperation",
             operation,
             "metadata.generateName leaves the name to the API server",
-            "give a name: a grant is for names",
+            "set metadata.name: grants are checked by name",
         );
     }
     // An object that replaces another may be a snapshot of it, with all that the API server wrote.
     if !matches!(operation.action, Action::CreateOrUpdate { .. })
         && let Some(field) = SERVER_FIELDS.into_iter().find(|field| metadata.contains_key(*field))
     {
-        return refuse("BadOperation", operation, format!("metadata.{field} is set by the API server"), "leave it out");
+        return refuse("BadOperation", operation, format!("metadata.{field} is set by the API server"), "omit it");
     }
     marks(application, operation, None, metadata)?;
     owners(operation, None, metadata)?;
@@ -241,7 +241,7 @@ pub(super) fn check_merge(application: &ApplicationId, operation: &Operation, pa
         let Some(metadata) = patch.get("metadata").and_then(Value::as_object) else { return Ok(()) };
         for field in ["managedFields", "generateName", "uid", "creationTimestamp", "deletionTimestamp", "selfLink"] {
             if metadata.contains_key(field) {
-                return refuse("BadPatch", operation, format!("metadata.{field} cannot be changed"), "leave it out");
+                return refuse("BadPatch", operation, format!("metadata.{field} cannot be changed"), "omit it");
             }
         }
         for field in ["labels", "annotations"] {
@@ -251,12 +251,12 @@ pub(super) fn check_merge(application: &ApplicationId, operation: &Operation, pa
                 (is_host_mark(key) && !own).then_some(key)
             }) {
                 let why = format!("metadata.{field}: '{key}' is set by the host");
-                return refuse("HostMetadata", operation, why, "leave it out");
+                return refuse("HostMetadata", operation, why, "omit it");
             }
         }
         for field in ["name", "namespace"] {
             if metadata.get(field).is_some_and(Value::is_null) {
-                return refuse("BadPatch", operation, format!("metadata.{field} cannot be removed"), "leave it out");
+                return refuse("BadPatch", operation, format!("metadata.{field} cannot be removed"), "omit it");
             }
         }
         Ok(())
@@ -318,8 +318,8 @@ fn credentials(operation: &Operation, before: Option<&Value>, after: &Value) -> 
         return refuse(
             "Credentials",
             operation,
-            format!("a Secret of type {} is a credential of the cluster", new.unwrap_or_default()),
-            "hooks cannot make credentials; put a ServiceAccount into the templates",
+            format!("a Secret of type {} is a cluster credential", new.unwrap_or_default()),
+            "hooks cannot create credentials; add a ServiceAccount to the templates",
         );
     }
     Ok(())
@@ -342,8 +342,8 @@ fn marks(
                 return refuse(
                     "BadOperation",
                     operation,
-                    format!("metadata.{field} is no object"),
-                    "use texts by name",
+                    format!("metadata.{field} is not an object"),
+                    "use a map of strings",
                 );
             }
         };
@@ -355,8 +355,8 @@ fn marks(
                 return refuse(
                     "BadOperation",
                     operation,
-                    format!("metadata.{field}: the value of '{key}' is no text"),
-                    "put the value into quotes",
+                    format!("metadata.{field}: the value of '{key}' is not a string"),
+                    "quote the value",
                 );
             };
             if is_host_mark(key) && !is_own_mark(application, field, key, text) {
@@ -364,7 +364,7 @@ fn marks(
                     "HostMetadata",
                     operation,
                     format!("metadata.{field}: '{key}' is set by the host"),
-                    "leave it out",
+                    "omit it",
                 );
             }
         }
@@ -404,7 +404,7 @@ fn list<'a>(operation: &Operation, field: &str, metadata: &'a Map<String, Value>
     match metadata.get(field) {
         None | Some(Value::Null) => Ok(&[]),
         Some(Value::Array(list)) => Ok(list),
-        Some(_) => refuse("BadOperation", operation, format!("metadata.{field} is no list"), "write a list"),
+        Some(_) => refuse("BadOperation", operation, format!("metadata.{field} is not a list"), "write a list"),
     }
 }
 
@@ -424,8 +424,8 @@ fn added<'a>(
         return Ok(Vec::new());
     }
     if new.len() > limits::OWNERS_PER_OBJECT {
-        let why = format!("metadata.{field} has {} entries; {} are allowed", new.len(), limits::OWNERS_PER_OBJECT);
-        return refuse("BadOperation", operation, why, "leave some out");
+        let why = format!("metadata.{field} has {} entries; the limit is {}", new.len(), limits::OWNERS_PER_OBJECT);
+        return refuse("BadOperation", operation, why, "remove some entries");
     }
     Ok(new.iter().filter(|entry| !old.contains(entry)).collect())
 }
@@ -445,7 +445,7 @@ fn owners(operation: &Operation, before: Option<&Map<String, Value>>, after: &Ma
 }
 
 fn bad_owner(owner: &Value) -> Option<String> {
-    let Some(owner) = owner.as_object() else { return Some("an owner is no object".to_owned()) };
+    let Some(owner) = owner.as_object() else { return Some("an owner reference is not an object".to_owned()) };
     for field in ["apiVersion", "kind", "name", "uid"] {
         if owner.get(field).and_then(Value::as_str).is_none_or(str::is_empty) {
             return Some(format!("'{field}' is missing"));
@@ -455,7 +455,7 @@ fn bad_owner(owner: &Value) -> Option<String> {
         match field.as_str() {
             "apiVersion" | "kind" | "name" | "uid" => {}
             "controller" | "blockOwnerDeletion" if value.is_boolean() || value.is_null() => {}
-            _ => return Some(format!("'{field}' does not belong here")),
+            _ => return Some(format!("'{field}' is not allowed here")),
         }
     }
     None
@@ -464,7 +464,7 @@ fn bad_owner(owner: &Value) -> Option<String> {
 fn finalizers(operation: &Operation, before: Option<&Map<String, Value>>, after: &Map<String, Value>) -> Checked {
     for finalizer in added(operation, "finalizers", before, after)? {
         let why = match finalizer.as_str().map(|name| (name, name.split_once('/'))) {
-            None => "a finalizer is no text".to_owned(),
+            None => "a finalizer is not a string".to_owned(),
             Some((name, None)) => format!("finalizer '{name}' has no domain"),
             Some((name, Some((domain, rest)))) if domain.is_empty() || rest.is_empty() || rest.contains('/') => {
                 format!("finalizer '{name}' is not <domain>/<name>")

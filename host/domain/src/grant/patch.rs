@@ -43,7 +43,7 @@ type Problem = (String, &'static str);
 
 fn merge_problem(patch: &Value) -> Option<Problem> {
     if !patch.is_object() {
-        return Some(("a merge patch must be an object".to_owned(), "give the fields to change"));
+        return Some(("a merge patch must be an object".to_owned(), "list the fields to change"));
     }
     // Directives of strategic merge patches mean nothing here and would end up as fields.
     let mut waiting = vec![patch];
@@ -76,7 +76,7 @@ fn json_problem(patch: &Value) -> Option<Problem> {
         return Some(("a JSON patch must be an array".to_owned(), "see RFC 6902"));
     };
     if steps.len() > limits::JSON_PATCH_STEPS {
-        let why = format!("the patch has {} steps; {} are allowed", steps.len(), limits::JSON_PATCH_STEPS);
+        let why = format!("the patch has {} operations; the limit is {}", steps.len(), limits::JSON_PATCH_STEPS);
         return Some((why, "use a merge patch or an apply"));
     }
     let mut copies = 0;
@@ -86,8 +86,9 @@ fn json_problem(patch: &Value) -> Option<Problem> {
         }
     }
     (copies > limits::JSON_PATCH_COPIES).then(|| {
-        let why = format!("the patch has {copies} copies and moves; {} are allowed", limits::JSON_PATCH_COPIES);
-        (why, "write the values out, or use a merge patch")
+        let why =
+            format!("the patch has {copies} copy and move operations; the limit is {}", limits::JSON_PATCH_COPIES);
+        (why, "use literal values, or a merge patch")
     })
 }
 
@@ -97,7 +98,7 @@ fn step_problem(step: &Value, copies: &mut usize) -> Option<String> {
         "add" | "replace" | "test" => (true, false),
         "remove" => (false, false),
         "move" | "copy" => (false, true),
-        _ => return Some("'op' is none of add, remove, replace, move, copy, test".to_owned()),
+        _ => return Some("'op' must be one of add, remove, replace, move, copy, test".to_owned()),
     };
     let path = match pointer(step, "path") {
         Ok(path) => path,
@@ -112,7 +113,7 @@ fn step_problem(step: &Value, copies: &mut usize) -> Option<String> {
         return Some(format!("'{fixed}' cannot be changed"));
     }
     if path.is_empty() && word == "remove" {
-        return Some("an object is deleted, not removed by a patch".to_owned());
+        return Some("a patch cannot remove the whole object; use a delete operation".to_owned());
     }
     if needs_from {
         *copies += 1;
@@ -135,7 +136,7 @@ fn step_problem(step: &Value, copies: &mut usize) -> Option<String> {
 /// A JSON pointer (RFC 6901) of a step.
 fn pointer<'a>(step: &'a Value, field: &str) -> Result<&'a str, String> {
     let Some(text) = step.get(field).and_then(Value::as_str) else {
-        return Err(format!("'{field}' is missing or no text"));
+        return Err(format!("'{field}' is required and must be a string"));
     };
     if text.len() > limits::JSON_PATCH_PATH_BYTES {
         return Err(format!("'{field}' is longer than {} bytes", limits::JSON_PATCH_PATH_BYTES));
@@ -144,7 +145,7 @@ fn pointer<'a>(step: &'a Value, field: &str) -> Result<&'a str, String> {
     if (text.is_empty() || text.starts_with('/')) && escapes {
         Ok(text)
     } else {
-        Err(format!("'{field}' is no JSON pointer"))
+        Err(format!("'{field}' is not a JSON pointer"))
     }
 }
 
@@ -157,10 +158,10 @@ fn fixed(path: &str) -> Option<&'static str> {
 
 fn jq_problem(program: &str) -> Option<Problem> {
     if program.trim().is_empty() {
-        return Some(("the jq program is empty".to_owned(), "give a program"));
+        return Some(("the jq program is empty".to_owned(), "pass a jq program"));
     }
     (program.len() > limits::JQ_PROGRAM_BYTES).then(|| {
-        let why = format!("the jq program has {} bytes; {} are allowed", program.len(), limits::JQ_PROGRAM_BYTES);
+        let why = format!("the jq program has {} bytes; the limit is {}", program.len(), limits::JQ_PROGRAM_BYTES);
         (why, "compute in the hook and send a merge patch")
     })
 }

@@ -331,7 +331,7 @@ fn owners_are_well_formed_and_finalizers_have_a_domain() {
         ("an owner without kind", changed(|o| o["kind"] = json!(null)), "BadOwner"),
         ("an owner in a namespace", changed(|o| o["namespace"] = json!("other")), "BadOwner"),
         ("a flag that is none", changed(|o| o["controller"] = json!("yes")), "BadOwner"),
-        ("an owner that is no object", json!({"ownerReferences": ["p"]}), "BadOwner"),
+        ("an owner that is not an object", json!({"ownerReferences": ["p"]}), "BadOwner"),
         ("owners that are no list", json!({"ownerReferences": {"a": 1}}), "BadOperation"),
         (
             "too many owners",
@@ -452,7 +452,7 @@ fn patches_are_bounded_and_well_formed() {
         ("a JSON patch", json_patch(json!([step("add", "/data/a~1b~0c/-"), step("test", "/kind")])), "Allow"),
         ("a JSON patch that is an object", json_patch(json!({"op": "add"})), "BadPatch"),
         ("an unknown word", json_patch(json!([step("merge", "/data")])), "BadPatch"),
-        ("a step that is no object", json_patch(json!(["add"])), "BadPatch"),
+        ("a step that is not an object", json_patch(json!(["add"])), "BadPatch"),
         ("a path that is no text", json_patch(json!([{"op": "add", "path": 1, "value": 1}])), "BadPatch"),
         ("a path without slash", json_patch(json!([step("add", "data")])), "BadPatch"),
         ("a path with a bad escape", json_patch(json!([step("add", "/a~2")])), "BadPatch"),

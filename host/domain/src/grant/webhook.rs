@@ -52,7 +52,7 @@ impl Interception {
     ) -> Result<Self, Denial> {
         let what = format!("interception of {plural}");
         if let Some(why) = kinds::forbidden(module, gvk) {
-            deny("HostObject", &what, why, "take the resource out of the rules").into_result()?;
+            deny("HostObject", &what, why, "remove the resource from the rules").into_result()?;
         }
         let verb = if kind == WebhookKind::Mutating { Verb::Mutate } else { Verb::Validate };
         let namespaced = scope == Scope::Namespaced;

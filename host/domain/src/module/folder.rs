@@ -178,7 +178,7 @@ fn module(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> 
     let package = package(folder, source)?;
     let id = ApplicationId::module(MODULES, &package.manifest.name).map_err(|error| bad(error.to_string()))?;
     if id.is_global() {
-        return Err(bad(format!("the name 'global' stands for {GLOBAL_HOOKS}/")));
+        return Err(bad(format!("the name 'global' is reserved for {GLOBAL_HOOKS}/")));
     }
     Ok(package)
 }
@@ -192,7 +192,7 @@ fn global(source: PackageSource) -> Result<Package, Vec<Problem>> {
     }
     if package.manifest.requirements != Requirements::default() {
         let problem = Problem::new("BadValue", file, "/requirements", "global hooks always run");
-        problems.push(problem.hint("give the requirements to the modules that have them"));
+        problems.push(problem.hint("move the requirements to the modules that need them"));
     }
     if package.has_chart || package.source.below("crds/").next().is_some() {
         let problem = Problem::new("GlobalChart", "", "", "global hooks have no release");

@@ -40,7 +40,7 @@ impl Conversions {
     pub(super) fn load(source: &PackageSource, schema: &Document) -> Result<Self, Vec<Problem>> {
         let latest = schema.value.pointer(LATEST).map_or(Some(1), |latest| u32::try_from(latest.as_u64()?).ok());
         let Some(latest @ 1..=SETTINGS_CONVERSIONS) = latest else {
-            let message = format!("must be a whole number from 1 to {SETTINGS_CONVERSIONS}");
+            let message = format!("must be an integer from 1 to {SETTINGS_CONVERSIONS}");
             return Err(vec![schema.problem("BadValue", LATEST, message)]);
         };
         let (mut steps, mut problems) = (BTreeMap::new(), Vec::new());
@@ -53,7 +53,7 @@ impl Conversions {
                     "",
                     format!("would never run: x-config-version of {} is {latest}", schema.file),
                 );
-                problems.push(problem.hint("vN.yaml leads to version N, from 2 up to x-config-version"));
+                problems.push(problem.hint("vN.yaml converts to version N, from 2 up to x-config-version"));
                 break;
             };
             let Some(text) = source.text(path) else { continue };
@@ -80,8 +80,8 @@ impl Conversions {
         if !(oldest..=latest).contains(&version) {
             let known =
                 if oldest == latest { format!("version {latest}") } else { format!("versions {oldest} to {latest}") };
-            let message = format!("spec.version: the module reads settings of {known}, not of {version}");
-            let hint = format!("write the settings as version {latest} has them, and set spec.version to {latest}");
+            let message = format!("spec.version: the module supports settings {known}, not {version}");
+            let hint = format!("update the settings to version {latest}, and set spec.version to {latest}");
             return Err(Failure::new("SettingsVersionUnknown", message).hint(hint));
         }
         Ok(self.steps.range(version + 1..).flat_map(|(_, steps)| steps).collect())

@@ -160,7 +160,7 @@ fn check_size(file: &str, text: &str, limit: usize) -> Result<(), Vec<Problem>> 
     }
     Err(vec![
         Problem::new("FileTooLarge", file, "", format!("is larger than {limit} bytes"))
-            .hint("move data that is no schema or manifest into another file"),
+            .hint("move data that is not a schema or manifest into another file"),
     ])
 }
 

@@ -208,7 +208,7 @@ impl<'a> Reader<'a> {
     fn weight(&mut self, node: &At<'a>) -> Option<u32> {
         let weight = node.value.as_u64().and_then(|weight| u32::try_from(weight).ok());
         if weight.is_none() {
-            self.report("BadValue", &node.pointer, format!("must be a whole number from 0 to {}", u32::MAX), None);
+            self.report("BadValue", &node.pointer, format!("must be an integer from 0 to {}", u32::MAX), None);
         }
         weight
     }
@@ -218,7 +218,7 @@ impl<'a> Reader<'a> {
             "Application" => Some(PackageType::Application),
             "Module" => Some(PackageType::Module),
             other => {
-                let message = format!("'{other}' is no type of package");
+                let message = format!("'{other}' is not a package type");
                 self.report("BadValue", &node.pointer, message, Some("use 'Application' or 'Module'".to_owned()));
                 None
             }
@@ -243,7 +243,7 @@ impl<'a> Reader<'a> {
                     Ok(version) => format!("write all three numbers: {version}"),
                     Err(_) => "for example 1.2.3".to_owned(),
                 };
-                let message = format!("'{text}' is no semantic version");
+                let message = format!("'{text}' is not a semantic version");
                 self.report("BadVersion", &node.pointer, message, Some(hint));
                 None
             }
@@ -471,8 +471,8 @@ impl<'a> Reader<'a> {
             let api_groups = self.permission_list(&item, "apiGroups", |group| {
                 let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
                 (group == "*" || group.chars().all(plain)).then(|| group.to_owned()).ok_or_else(|| {
-                    let hint = group.split_once('/').map(|(group, _)| format!("leave the version out: '{group}'"));
-                    (format!("'{group}' is no API group"), hint)
+                    let hint = group.split_once('/').map(|(group, _)| format!("omit the version: '{group}'"));
+                    (format!("'{group}' is not a valid API group"), hint)
                 })
             });
             let kinds = self.permission_list(&item, "kinds", |kind| {
@@ -480,7 +480,7 @@ impl<'a> Reader<'a> {
                     && kind.chars().all(|c| c.is_ascii_alphanumeric());
                 (kind == "*" || plain).then(|| kind.to_owned()).ok_or_else(|| {
                     let hint = "write the kind as in an object, for example 'ConfigMap', not 'configmaps'".to_owned();
-                    (format!("'{kind}' is no kind"), Some(hint))
+                    (format!("'{kind}' is not a valid kind"), Some(hint))
                 })
             });
             let verbs = self.permission_list(&item, "verbs", |verb| {
@@ -489,18 +489,18 @@ impl<'a> Reader<'a> {
                 VERBS.into_iter().find(|known| known.as_str() == verb).ok_or_else(|| {
                     let known = VERBS.map(Verb::as_str);
                     let hint = match (verb, nearest(verb, &known)) {
-                        ("get" | "list", _) => "reading is 'watch'".to_owned(),
-                        ("update", _) => "changing is 'patch' or 'apply'".to_owned(),
+                        ("get" | "list", _) => "use 'watch' for read access".to_owned(),
+                        ("update", _) => "use 'patch' or 'apply' for updates".to_owned(),
                         (_, Some(nearest)) => format!("did you mean '{nearest}'?"),
                         (_, None) => format!("known verbs: {}", known.join(", ")),
                     };
-                    (format!("'{verb}' is no verb"), Some(hint))
+                    (format!("'{verb}' is not a known verb"), Some(hint))
                 })
             });
             let names = self.member(&item, "names").map(|names| {
                 let names = (names.pointer.clone(), self.texts(&names));
                 if names.1.is_empty() {
-                    let hint = Some("leave the key out to allow all names".to_owned());
+                    let hint = Some("omit the key to allow all names".to_owned());
                     self.report("BadValue", &names.0, "must not be empty", hint);
                 }
                 names.1
@@ -510,7 +510,7 @@ impl<'a> Reader<'a> {
                 self.permission_list(&item, "namespaces", |pattern| {
                     let plain = crate::identity::dns_label("namespace", &pattern.replace('*', "x")).is_ok();
                     plain.then(|| pattern.to_owned()).ok_or_else(|| {
-                        let hint = "write a name, with '*' for any text: 'd8-*'".to_owned();
+                        let hint = "write a name, with '*' as a wildcard: 'd8-*'".to_owned();
                         (format!("'{pattern}' matches no namespace"), Some(hint))
                     })
                 })
@@ -535,7 +535,7 @@ impl<'a> Reader<'a> {
         let mut parsed = Vec::new();
         for entry in entries {
             let Some(text) = entry.value.as_str() else {
-                self.bad_type(&entry, "text");
+                self.bad_type(&entry, "a string");
                 continue;
             };
             match parse(text) {

@@ -44,10 +44,10 @@ impl<'a> Reader<'a> {
         self.problems.push(problem);
     }
 
-    /// Reports that a node is not what is `wanted`, in words: `an object`, `text`.
+    /// Reports that a node is not what is `wanted`, in words: `an object`, `a string`.
     pub fn bad_type(&mut self, node: &At<'_>, wanted: &str) {
         let hint = match node.value {
-            Value::Number(_) | Value::Bool(_) if wanted == "text" => Some("put it in quotes".to_owned()),
+            Value::Number(_) | Value::Bool(_) if wanted == "a string" => Some("put it in quotes".to_owned()),
             Value::String(_) if wanted == "a list" => Some("a list is written [a, b]".to_owned()),
             _ => None,
         };
@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
                 None
             }
             None => {
-                self.bad_type(node, "text");
+                self.bad_type(node, "a string");
                 None
             }
         }
@@ -160,7 +160,7 @@ pub fn kind(value: &Value) -> &'static str {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
-        Value::String(_) => "text",
+        Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     }

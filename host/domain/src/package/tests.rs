@@ -95,17 +95,17 @@ fn all_problems_are_reported_at_once_with_their_places() {
     assert_eq!(
         refused(text),
         [
-            "BadValue: package.yaml:1:1: type: 'Aplication' is no type of package",
+            "BadValue: package.yaml:1:1: type: 'Aplication' is not a package type",
             "MissingKey: package.yaml:1:1: the key 'name' is missing",
             "UnknownKey: package.yaml:2:1: nmae: the key 'nmae' is not known",
-            "BadType: package.yaml:3:1: version: must be text, not a number",
+            "BadType: package.yaml:3:1: version: must be a string, not a number",
             "BadValue: package.yaml:4:1: stage: must not be empty",
             "UnknownKey: package.yaml:5:16: descriptions.de: the key 'de' is not known",
-            "BadValue: package.yaml:7:17: permissions[0].apiGroups[0]: 'apps/v1' is no API group",
-            "BadValue: package.yaml:8:13: permissions[0].kinds[0]: 'deployments' is no kind",
-            "BadValue: package.yaml:9:13: permissions[0].verbs[0]: 'get' is no verb",
-            "BadValue: package.yaml:9:18: permissions[0].verbs[1]: 'wach' is no verb",
-            "BadType: package.yaml:9:24: permissions[0].verbs[2]: must be text, not a number",
+            "BadValue: package.yaml:7:17: permissions[0].apiGroups[0]: 'apps/v1' is not a valid API group",
+            "BadValue: package.yaml:8:13: permissions[0].kinds[0]: 'deployments' is not a valid kind",
+            "BadValue: package.yaml:9:13: permissions[0].verbs[0]: 'get' is not a known verb",
+            "BadValue: package.yaml:9:18: permissions[0].verbs[1]: 'wach' is not a known verb",
+            "BadType: package.yaml:9:24: permissions[0].verbs[2]: must be a string, not a number",
             "BadValue: package.yaml:10:5: permissions[0].names: must not be empty",
             "MissingKey: package.yaml:11:5: permissions[1]: the key 'apiGroups' is missing",
             "BadValue: package.yaml:11:5: permissions[1].kinds: must not be empty",
@@ -129,7 +129,7 @@ fn hints_say_what_to_do() {
         ),
         (
             MINIMAL.to_owned() + "permissions: [{apiGroups: [''], kinds: [Pod], verbs: [update]}]\n",
-            "changing is 'patch' or 'apply'",
+            "use 'patch' or 'apply' for updates",
         ),
         (
             MINIMAL.to_owned() + "permissions: [{apiGroups: [''], kinds: [Pod], verbs: [delte]}]\n",
@@ -137,7 +137,7 @@ fn hints_say_what_to_do() {
         ),
         (
             MINIMAL.to_owned() + "permissions: [{apiGroups: [apps/v1], kinds: [Pod], verbs: [watch]}]\n",
-            "leave the version out: 'apps'",
+            "omit the version: 'apps'",
         ),
     ];
     for (text, hint) in table {

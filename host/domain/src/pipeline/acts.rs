@@ -314,7 +314,7 @@ impl App {
         let removes = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm);
         if let Some((binding, why)) = self.degraded(&hook).filter(|_| !removes) {
             let message = not_synchronised(&hook, binding, why);
-            let hint = "the run takes place as soon as the snapshot can be trusted again";
+            let hint = "the hook runs as soon as the snapshot is in sync again";
             return Some(Act::Fail(Failure::new(NOT_SYNCHRONISED, message).hint(hint)));
         }
         let ticket = self.ticket();

@@ -114,7 +114,7 @@ impl App {
                 | Task::Rollback(RollbackAt::Pin),
                 answer,
             ) => {
-                let message = format!("unexpected answer {answer:?}");
+                let message = format!("unexpected response {answer:?}");
                 self.lifecycle.fail(Failure::new("InternalError", message), now);
             }
         }
@@ -403,7 +403,7 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
     }
     let known = failure.hint.as_ref().map(|hint| format!("{hint}; ")).unwrap_or_default();
     let hint = format!(
-        "{known}it is tried again at once when the annotation {RETRY} changes; to go on without it, set the annotation \
+        "{known}it is retried immediately when the annotation {RETRY} changes; to skip it, set the annotation \
          {SKIP_HOOKS}={hook}"
     );
     Failure { message: format!("{} ({times} failures in a row)", failure.message), hint: Some(hint), ..failure }
@@ -413,7 +413,7 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
 pub(super) fn failure_of(answer: &Answer) -> Option<Failure> {
     match answer {
         Answer::Failed(failure) | Answer::Refused(failure) => Some(failure.clone()),
-        Answer::Cancelled => Some(Failure::new("Interrupted", "it was stopped from outside")),
+        Answer::Cancelled => Some(Failure::new("Interrupted", "it was interrupted")),
         _ => None,
     }
 }

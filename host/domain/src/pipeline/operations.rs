@@ -100,9 +100,9 @@ impl App {
 
     /// Why there can be no rollback now. Whoever wants one all the same asks again later.
     fn no_rollback(&self) -> Option<Failure> {
-        let again = "when that has changed, remove the annotation and set it again";
+        let again = "once that is resolved, remove the annotation and set it again";
         if self.maintenance() {
-            let why = format!("the {} is in maintenance: its objects are left as they are", self.id.noun());
+            let why = format!("the {} is in maintenance: its objects are not reconciled", self.id.noun());
             return Some(Failure::new("InMaintenance", why).hint(again));
         }
         if self.is_suspending() || !self.unmet().is_empty() {

@@ -399,7 +399,7 @@ fn requests_reach_the_effects_and_their_change_is_a_retry() {
 #[test]
 fn what_an_operator_wrote_wrongly_is_told() {
     let mut world = installed();
-    let failure = Failure::new("BadAnnotation", "\"yes\" is neither true nor false").hint("write \"true\"");
+    let failure = Failure::new("BadAnnotation", "\"yes\" is neither true nor false").hint("set it to \"true\"");
     let refused = vec![crate::event::RefusedRequest { place: "packages.deckhouse.io/take-over".into(), failure }];
     world.send(Event::Observed(Desired { refused: refused.clone(), ..desired("1.0.0") }));
     assert_eq!(condition(&world, "RequestsAccepted"), Some("False BadAnnotation".into()));

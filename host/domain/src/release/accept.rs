@@ -160,7 +160,7 @@ impl Judge<'_> {
             source_file: source.clone(),
             what: target.to_string(),
             why,
-            hint: "labels and annotations are maps of text".to_owned(),
+            hint: "labels and annotations are maps of strings".to_owned(),
         })?;
         Ok(ReleaseObject { target, object, source })
     }
@@ -198,13 +198,13 @@ impl Judge<'_> {
             Ownership::Anyone => Ok(()),
         });
         if let Err(why) = placed {
-            problems.push(problem(why, "labels and annotations are maps of text"));
+            problems.push(problem(why, "labels and annotations are maps of strings"));
             return None;
         }
         match mark {
             HookMark::None => Some(Judged::Object(ReleaseObject { target, object, source }, directives)),
             HookMark::Unknown(word) => Some(Judged::LeftOut(format!(
-                "{target} in {source} is left out: {word:?} is no event of {HOOK_ANNOTATION}"
+                "{target} in {source} is skipped: {word:?} is not an event of {HOOK_ANNOTATION}"
             ))),
             HookMark::Hook { events, weight, delete_policies, unknown } => {
                 let told = unknown
@@ -240,17 +240,17 @@ impl Judge<'_> {
             && owner != application.label()
         {
             let why = format!("its label {INSTANCE_LABEL} is that of module '{module}'");
-            return Err(problem("ForeignObject", target.to_string(), why, "leave the label out"));
+            return Err(problem("ForeignObject", target.to_string(), why, "remove the label"));
         }
         if let Some(why) = belongs_to_host(application, &target, object) {
-            let hint = "leave the object out of the templates";
+            let hint = "remove the object from the templates";
             return Err(problem("HostObject", target.to_string(), why.to_owned(), hint));
         }
         let kind = (target.gvk.group.clone(), target.gvk.kind.clone());
         // The cluster first: a definition that calls Namespace a namespaced kind must not get it past the grant.
         let Some(scope) = (self.scope_of)(&target.gvk).or_else(|| self.defined.get(&kind).copied()) else {
             let why = format!("the cluster does not serve {}", target.gvk);
-            let hint = "install what defines the kind first, or add its CustomResourceDefinition to the package";
+            let hint = "install the CRD first, or add it to the package";
             return Err(problem("KindNotServed", target.to_string(), why, hint));
         };
         match scope {
@@ -258,7 +258,7 @@ impl Judge<'_> {
                 if target.namespace.is_empty() {
                     application.namespace().clone_into(&mut target.namespace);
                 } else if dns_label("namespace", &target.namespace).is_err() {
-                    let why = "metadata.namespace is not the name of a namespace".to_owned();
+                    let why = "metadata.namespace is not a valid namespace name".to_owned();
                     return Err(problem(
                         "BadManifest",
                         target.to_string(),
@@ -268,7 +268,7 @@ impl Judge<'_> {
                 } else if !application.may_enter(&target.namespace) && !(self.outside_allowed)(&target) {
                     let own = application.namespace();
                     let why = format!("an application may only have objects in its namespace '{own}'");
-                    return Err(problem("ForeignNamespace", target.to_string(), why, "leave metadata.namespace out"));
+                    return Err(problem("ForeignNamespace", target.to_string(), why, "omit metadata.namespace"));
                 }
             }
             Scope::Cluster => {
@@ -276,7 +276,7 @@ impl Judge<'_> {
                 target.namespace.clear();
                 if !(self.outside_allowed)(&target) {
                     let kind = &target.gvk.kind;
-                    let hint = format!("grant the package '{kind}' in the whole cluster, or leave the object out");
+                    let hint = format!("grant the package '{kind}' cluster-wide, or remove the object");
                     let why = "the kind is cluster-scoped".to_owned();
                     return Err(problem("ClusterScopeNotGranted", target.to_string(), why, &hint));
                 }
@@ -321,13 +321,13 @@ fn bad_object_name(target: &ObjectRef) -> Option<&'static str> {
     if name.len() > 253 {
         Some("the name is longer than 253 characters")
     } else if name == "." || name == ".." || name.contains(['/', '%']) || name.chars().any(char::is_control) {
-        Some("the name has characters that no object has")
+        Some("the name contains invalid characters")
     } else if !own || free {
         None
     } else if !name.chars().all(|c| edge(c) || matches!(c, '-' | '.')) {
         Some("only lower-case letters, digits, '-' and '.' are allowed in the name")
     } else if !name.split('.').all(|part| part.starts_with(edge) && part.ends_with(edge)) {
-        Some("the name, and what stands between dots in it, must begin and end with a letter or digit")
+        Some("each dot-separated part of the name must begin and end with a letter or digit")
     } else {
         None
     }
@@ -386,7 +386,7 @@ fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Ren
                 reason: "BadManifest".to_owned(),
                 source_file: source,
                 what: describe(&object),
-                why: "items is no list".to_owned(),
+                why: "items is not a list".to_owned(),
                 hint: "put the objects into a list".to_owned(),
             }),
             other => {
@@ -431,15 +431,15 @@ fn drop_nulls(value: &mut Value) {
 /// The labels or annotations of an object, which must be text.
 fn text_map<'a>(metadata: &'a mut Map<String, Value>, field: &str) -> Result<&'a mut Map<String, Value>, String> {
     let entry = metadata.entry(field).or_insert_with(|| Value::Object(Map::new()));
-    let Value::Object(map) = entry else { return Err(format!("metadata.{field} is no map")) };
+    let Value::Object(map) = entry else { return Err(format!("metadata.{field} is not a map")) };
     if let Some((key, _)) = map.iter().find(|(_, value)| !value.is_string()) {
-        return Err(format!("metadata.{field}[{key:?}] is no text"));
+        return Err(format!("metadata.{field}[{key:?}] is not a string"));
     }
     Ok(map)
 }
 
 fn metadata_of(object: &mut Value) -> Result<&mut Map<String, Value>, String> {
-    object.get_mut("metadata").and_then(Value::as_object_mut).ok_or_else(|| "metadata is no map".to_owned())
+    object.get_mut("metadata").and_then(Value::as_object_mut).ok_or_else(|| "metadata is not a map".to_owned())
 }
 
 /// Puts the namespace on the object, and takes off what only the API server writes and what says whose it is.

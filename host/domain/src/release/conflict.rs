@@ -77,7 +77,7 @@ pub fn rules(document: &Value) -> Result<Vec<Rule>, BadRules> {
     let rules: Vec<Rule> =
         serde_json::from_value(document.clone()).map_err(|error| BadRules { why: error.to_string() })?;
     if rules.len() > RULES_MAX {
-        return Err(BadRules { why: format!("there are {}, and {RULES_MAX} are possible", rules.len()) });
+        return Err(BadRules { why: format!("{} rules exceed the limit of {RULES_MAX}", rules.len()) });
     }
     for (index, rule) in rules.iter().enumerate() {
         let bad = |why: &str| Err(BadRules { why: format!("rule {}: {why}", index + 1) });

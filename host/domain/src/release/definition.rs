@@ -15,7 +15,7 @@ impl UnsafeDefinition {
     /// What an operator can do.
     #[must_use]
     pub fn hint(&self) -> &'static str {
-        "migrate the stored objects and upgrade the definition by hand; the release does not do that by itself"
+        "migrate the stored objects and upgrade the CRD manually; the release does not do this automatically"
     }
 }
 

@@ -266,7 +266,7 @@ impl Directives {
                 }
                 None => bad.push(BadAnnotation {
                     name: name.clone(),
-                    why: format!("there is no annotation {resource} that it belongs to"),
+                    why: format!("it requires the annotation {resource}"),
                     hint: "add it, or remove this one".to_owned(),
                 }),
             }
@@ -308,15 +308,15 @@ impl Directives {
         }
         match name {
             WEIGHT => {
-                self.weight = Some(text.parse().map_err(|_| (not(text), "write a whole number"))?);
+                self.weight = Some(text.parse().map_err(|_| (not(text), "use an integer"))?);
             }
             OWNERSHIP => {
                 self.ownership = one_of(text, &[("release", Ownership::Release), ("anyone", Ownership::Anyone)])
-                    .map_err(|why| (why, "write release or anyone"))?;
+                    .map_err(|why| (why, "use release or anyone"))?;
             }
             DEPLOY_ON => {
                 words(text, &mut self.deploy_on, occasion).map_err(|why| {
-                    (why, "write install, upgrade, rollback, uninstall, or one of them after pre- or post-")
+                    (why, "use install, upgrade, rollback, uninstall, or one of them after pre- or post-")
                 })?;
             }
             DELETE_POLICY => {
@@ -327,7 +327,7 @@ impl Directives {
                     "failed" => Some(DeletePolicy::HookFailed),
                     _ => None,
                 })
-                .map_err(|why| (why, "write before-creation, before-creation-if-immutable, succeeded or failed"))?;
+                .map_err(|why| (why, "use before-creation, before-creation-if-immutable, succeeded or failed"))?;
             }
             PROPAGATION => {
                 let values = [
@@ -336,11 +336,11 @@ impl Directives {
                     ("orphan", Propagation::Orphan),
                 ];
                 let propagation = one_of(text, &values);
-                self.propagation = Some(propagation.map_err(|why| (why, "write Foreground, Background or Orphan"))?);
+                self.propagation = Some(propagation.map_err(|why| (why, "use Foreground, Background or Orphan"))?);
             }
             TERMINATION_MODE => {
                 self.non_blocking = one_of(text, &[("waituntilresourceready", false), ("nonblocking", true)])
-                    .map_err(|why| (why, "write WaitUntilResourceReady or NonBlocking"))?;
+                    .map_err(|why| (why, "use WaitUntilResourceReady or NonBlocking"))?;
             }
             FAIL_MODE => {
                 let values = [
@@ -349,27 +349,24 @@ impl Directives {
                     // Of werf before nelm; it failed at the end of the process.
                     ("hopeuntilendofdeployprocess", false),
                 ];
-                self.tolerate_failure = one_of(text, &values).map_err(|why| {
-                    (why, "write FailWholeDeployProcessImmediately or IgnoreAndContinueDeployProcess")
-                })?;
+                self.tolerate_failure = one_of(text, &values)
+                    .map_err(|why| (why, "use FailWholeDeployProcessImmediately or IgnoreAndContinueDeployProcess"))?;
             }
             FAILURES => {
-                self.failures_per_replica =
-                    Some(text.parse().map_err(|_| (not(text), "write a whole number that is not negative"))?);
+                self.failures_per_replica = Some(text.parse().map_err(|_| (not(text), "use a non-negative integer"))?);
             }
             NO_ACTIVITY => {
                 let wait = crate::schedule::go_duration(text).filter(|wait| !wait.is_zero());
-                self.no_activity = Some(wait.ok_or_else(|| (not(text), "write a duration such as 4m or 90s"))?);
+                self.no_activity = Some(wait.ok_or_else(|| (not(text), "use a duration such as 4m or 90s"))?);
             }
             REPLICAS => {
                 let replicas = text.parse().ok().filter(|replicas| *replicas <= REPLICAS_MAX);
                 self.replicas_on_creation =
-                    Some(replicas.ok_or_else(|| (not(text), "write a whole number from 0 to 10000"))?);
+                    Some(replicas.ok_or_else(|| (not(text), "use an integer from 0 to 10000"))?);
             }
             SENSITIVE => {
-                self.sensitive = Some(
-                    one_of(text, &[("true", true), ("false", false)]).map_err(|why| (why, "write true or false"))?,
-                );
+                self.sensitive =
+                    Some(one_of(text, &[("true", true), ("false", false)]).map_err(|why| (why, "use true or false"))?);
             }
             SENSITIVE_PATHS => self.sensitive_paths = list(text),
             YIELD_ANNOTATION => self.yields = list(text),
@@ -402,7 +399,7 @@ impl External {
 }
 
 fn not(text: &str) -> String {
-    format!("{text:?} is not a value of it")
+    format!("{text:?} is not a valid value")
 }
 
 fn list(text: &str) -> Vec<String> {
@@ -468,17 +465,17 @@ fn add_dependency(
             "group" => &mut dependency.group,
             "version" => &mut dependency.version,
             "kind" => &mut dependency.kind,
-            other => return Err(format!("{other:?} is no part of a dependency")),
+            other => return Err(format!("{other:?} is not a dependency key")),
         };
         *field = Some(value.to_owned());
     }
     dependency.state = state.ok_or("it has no state")?;
     let chosen = [&dependency.name, &dependency.namespace, &dependency.group, &dependency.version, &dependency.kind];
     if chosen.iter().all(|part| part.is_none()) {
-        return Err("it chooses no object".to_owned());
+        return Err("it selects no object".to_owned());
     }
     if list.len() >= DEPENDENCIES_MAX {
-        return Err(format!("an object may have {DEPENDENCIES_MAX} dependencies"));
+        return Err(format!("an object may have at most {DEPENDENCIES_MAX} dependencies"));
     }
     list.push(dependency);
     Ok(())

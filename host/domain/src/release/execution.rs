@@ -198,7 +198,7 @@ impl<'a> Execution<'a> {
     /// What is under way and why it is not done, for a time-out.
     pub fn unfinished(&self) -> impl Iterator<Item = (&'a Step, &str)> {
         self.states().filter_map(|(step, state)| match state {
-            StepState::Running(why) => Some((step, why.as_deref().unwrap_or("it has not ended"))),
+            StepState::Running(why) => Some((step, why.as_deref().unwrap_or("it has not finished"))),
             _ => None,
         })
     }

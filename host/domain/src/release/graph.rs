@@ -374,7 +374,7 @@ impl Graph {
                 let gone: Vec<StepId> = others.map(|(_, (_, gone))| *gone).collect();
                 if gone.is_empty() {
                     let (target, annotation) = (&item.target, &dependency.annotation);
-                    self.notes.push(format!("{target}: nothing that goes with it matches {annotation}"));
+                    self.notes.push(format!("{target}: nothing deleted with it matches {annotation}"));
                 }
                 gone.into_iter().for_each(|gone| self.add_edge(delete, gone));
             }

@@ -77,7 +77,7 @@ pub struct Revision {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// A revision is under way.
-    #[error("revision {revision} is {} by {}", status.as_str(), by.as_deref().unwrap_or("somebody who left no name"))]
+    #[error("revision {revision} is {} by {}", status.as_str(), by.as_deref().unwrap_or("an unknown owner"))]
     InProgress {
         /// Its number.
         revision: u32,
@@ -120,9 +120,9 @@ impl Refusal {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::InProgress { by: Some(_), .. } => {
-                "wait until it ends; if its process is dead, it counts as failed soon"
+                "wait for it to finish; if its process has died, it is marked failed soon"
             }
-            Self::InProgress { by: None, .. } => "roll back to an earlier revision, or wait until it counts as failed",
+            Self::InProgress { by: None, .. } => "roll back to an earlier revision, or wait until it is marked failed",
             Self::NoRelease => "install it first",
             Self::AlreadyInstalled { .. } => "upgrade it",
             Self::Uninstalled { .. } => "roll back to one of its revisions, or delete its history",
@@ -227,7 +227,7 @@ pub fn next_number(taken: impl IntoIterator<Item = u32>) -> u32 {
 
 /// There is no such revision to go back to.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no revision {wanted} to go back to")]
+#[error("there is no revision {wanted} to roll back to")]
 pub struct NoSuchRevision {
     /// What was asked for.
     pub wanted: u32,
@@ -246,7 +246,11 @@ impl NoSuchRevision {
     #[must_use]
     pub fn hint(&self) -> String {
         let kept: Vec<String> = self.kept.iter().map(u32::to_string).collect();
-        if kept.is_empty() { "there is no release".to_owned() } else { format!("there are: {}", kept.join(", ")) }
+        if kept.is_empty() {
+            "there is no release".to_owned()
+        } else {
+            format!("available revisions: {}", kept.join(", "))
+        }
     }
 }
 

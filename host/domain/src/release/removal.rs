@@ -37,7 +37,7 @@ pub fn why_kept(application: &ApplicationId, target: &ObjectRef) -> &'static str
     if is_permanent(application, target) {
         "the CRDs of a module are never deleted"
     } else if target.gvk.is_core("Namespace") {
-        "its resource policy keeps it, or an object in it stays"
+        "its resource policy keeps it, or it contains a kept object"
     } else {
         "its resource policy keeps it"
     }
@@ -105,7 +105,7 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
                 .map(|item| InventoryItem { delete_dependencies: Vec::new(), ..item.clone() })
                 .collect();
             let mut plan = plan_removal(&RemovalInput { inventory: &free, ..input.clone() });
-            plan.notes.push("the delete dependencies of the release wait for each other and have no effect".to_owned());
+            plan.notes.push("the delete dependencies of the release form a cycle and are ignored".to_owned());
             return plan;
         }
     };

@@ -40,7 +40,7 @@ fn what_cannot_be_read_is_told_and_counts_as_not_given() {
         let requests = read(&[(ROLLBACK_TO, value), (RETRY, "x")]);
         assert_eq!(requests.rollback_to, None);
         assert_eq!(requests.retry, "x", "the rest is read");
-        assert_eq!(told(&requests), [format!("{ROLLBACK_TO}: {value:?} is no number of a revision")]);
+        assert_eq!(told(&requests), [format!("{ROLLBACK_TO}: {value:?} is not a revision number")]);
     }
     let requests = read(&[(TAKE_OVER, "yes"), (SKIP_DELETE_HOOKS, "True")]);
     assert!(!requests.take_over && !requests.skip_delete_hooks);

@@ -132,7 +132,8 @@ impl Expander<'_> {
                 return Value::Null;
             }
             let message = format!(
-                "with its references replaced it has more than {NODES_MAX} nodes or {DEPTH_MAX} levels, or takes more than {} MiB",
+                "with its references expanded it has more than {NODES_MAX} nodes or {DEPTH_MAX} levels, or takes \
+                 more than {} MiB",
                 BYTES_MAX >> 20
             );
             return self.report("SchemaTooLarge", pointer, message, None);
@@ -219,19 +220,19 @@ impl Expander<'_> {
     }
 
     fn reference(&mut self, reference: &Value, pointer: &mut String, depth: usize) -> Option<Map<String, Value>> {
-        let hint = "only references inside the file are possible, for example '#/definitions/name'";
+        let hint = "only references inside the file are supported, for example '#/definitions/name'";
         let path = reference.as_str().and_then(|text| text.strip_prefix('#')).filter(|path| segments(path).is_some());
         let Some(path) = path else {
-            self.report("BadReference", pointer, "the reference leads out of the file", Some(hint.to_owned()));
+            self.report("BadReference", pointer, "the reference points outside the file", Some(hint.to_owned()));
             return None;
         };
         if self.references.iter().any(|open| open == path) {
-            let message = format!("the reference '#{path}' leads back to itself");
-            self.report("CircularReference", pointer, message, Some("write the levels out".to_owned()));
+            let message = format!("the reference '#{path}' is circular");
+            self.report("CircularReference", pointer, message, Some("spell out each level instead".to_owned()));
             return None;
         }
         let Some(target) = self.document.value.pointer(path) else {
-            let message = format!("the reference '#{path}' leads nowhere");
+            let message = format!("the reference '#{path}' cannot be resolved");
             self.report("BadReference", pointer, message, None);
             return None;
         };

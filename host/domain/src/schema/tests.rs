@@ -65,27 +65,27 @@ fn references_stay_in_the_file_and_end() {
     let table = [
         (
             "properties: {a: {$ref: 'file:///etc/passwd'}}",
-            "BadReference: openapi/values.yaml:1:14: properties.a: the reference leads out of the file",
+            "BadReference: openapi/values.yaml:1:14: properties.a: the reference points outside the file",
         ),
         (
             "properties: {a: {$ref: 'http://x/y'}}",
-            "BadReference: openapi/values.yaml:1:14: properties.a: the reference leads out of the file",
+            "BadReference: openapi/values.yaml:1:14: properties.a: the reference points outside the file",
         ),
         (
             "properties: {a: {$ref: 'other.yaml#/x'}}",
-            "BadReference: openapi/values.yaml:1:14: properties.a: the reference leads out of the file",
+            "BadReference: openapi/values.yaml:1:14: properties.a: the reference points outside the file",
         ),
         (
             "properties: {a: {$ref: 5}}",
-            "BadReference: openapi/values.yaml:1:14: properties.a: the reference leads out of the file",
+            "BadReference: openapi/values.yaml:1:14: properties.a: the reference points outside the file",
         ),
         (
             "properties: {a: {$ref: '#/definitions/x'}}",
-            "BadReference: openapi/values.yaml:1:14: properties.a: the reference '#/definitions/x' leads nowhere",
+            "BadReference: openapi/values.yaml:1:14: properties.a: the reference '#/definitions/x' cannot be resolved",
         ),
         (
             "properties: {a: {$ref: '#/properties/a'}}",
-            "CircularReference: openapi/values.yaml:1:14: properties.a: the reference '#/properties/a' leads back to itself",
+            "CircularReference: openapi/values.yaml:1:14: properties.a: the reference '#/properties/a' is circular",
         ),
         ("properties: {a: {properties: {b: {$ref: '#'}}}}", "CircularReference"),
         (

@@ -108,7 +108,7 @@ impl Status {
                 reason @ ("RequirementsUnmet" | "Disabling") => (false, reason, self.summary.message.clone()),
                 _ => return None,
             },
-            Activity::Current if in_maintenance => (false, "InMaintenance", "objects are left alone".to_owned()),
+            Activity::Current if in_maintenance => (false, "InMaintenance", "objects are not reconciled".to_owned()),
             Activity::Current => {
                 let (version, generation) = (self.current_version.as_ref()?, self.observed_generation);
                 (false, "Reconciled", format!("version {version} is ready (generation {generation})"))

@@ -9,8 +9,8 @@ use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
 use crate::release::tracking::Tracking;
 
-const ROLLED_BACK: &str =
-    "the objects are those of an earlier revision, as an operator asked, until the settings or the version change";
+const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the settings or the version \
+     change";
 
 /// A hook whose last run failed.
 #[derive(Debug, Clone, PartialEq)]

@@ -104,7 +104,7 @@ impl Scene {
     }
 
     fn fails(self, reason: &str) -> Self {
-        self.answer(Some(Answer::Failed(Failure::new(reason, "it broke").hint("mend it"))))
+        self.answer(Some(Answer::Failed(Failure::new(reason, "it broke").hint("fix it"))))
     }
 
     /// Answers well until nothing is under way.
@@ -230,7 +230,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "a download that failed",
             Scene::installing().fails("RegistryUnreachable"),
             &[
-                "Failed | RegistryUnreachable: it broke | mend it",
+                "Failed | RegistryUnreachable: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False DownloadFailed | RegistryUnreachable: it broke",
             ],
@@ -239,7 +239,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "a package that cannot be loaded",
             Scene::installing().until(is_load).fails("BadManifest"),
             &[
-                "Failed | BadManifest: it broke | mend it",
+                "Failed | BadManifest: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False LoadFromFilesystemFailed | BadManifest: it broke",
             ],
@@ -248,7 +248,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "settings that are not valid",
             Scene::installing().until(is_configure).fails("SettingsInvalid"),
             &[
-                "Failed | SettingsInvalid: it broke | mend it",
+                "Failed | SettingsInvalid: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False SettingsInvalid | SettingsInvalid: it broke",
             ],
@@ -257,7 +257,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "a start hook that failed",
             Scene::installing().until(is_startup).fails("HookPanicked"),
             &[
-                "Failed | HookPanicked: it broke | mend it",
+                "Failed | HookPanicked: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False HookInitializationFailed | HookPanicked: it broke",
             ],
@@ -266,7 +266,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "a hook that failed",
             Scene::installing().until(is_hook).fails("HookPanicked"),
             &[
-                "Failed | HookPanicked: it broke | mend it",
+                "Failed | HookPanicked: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False HookFailed | HookPanicked: it broke",
             ],
@@ -275,7 +275,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "an apply that failed",
             Scene::installing().until(is_apply).fails("Conflict"),
             &[
-                "Failed | Conflict: it broke | mend it",
+                "Failed | Conflict: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False ManifestsApplyFailed | Conflict: it broke",
             ],
@@ -284,7 +284,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
             "a failed apply that is tried again",
             Scene::installing().until(is_apply).fails("Conflict").later(),
             &[
-                "Failed | Conflict: it broke | mend it",
+                "Failed | Conflict: it broke | fix it",
                 "generation 1 version - deletion -",
                 "Installed=False ManifestsApplyFailed | Conflict: it broke",
             ],
@@ -295,7 +295,7 @@ fn an_installation_shows_only_whether_it_is_installed() {
                 .until(is_requirements)
                 .answer(Some(Answer::Requirements(vec!["kubernetes is too old".into()]))),
             &[
-                "Pending | kubernetes is too old | the application goes on by itself when the requirements are met",
+                "Pending | kubernetes is too old | the application resumes automatically when the requirements are met",
                 "generation 1 version - deletion -",
                 "Installed=False RequirementsUnmet | kubernetes is too old",
             ],
@@ -349,7 +349,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             "a rollout",
             Scene::ready().then(health("Progressing", "1 of 2")),
             &[
-                "Degraded | 1 of 2 | a rollout is under way",
+                "Degraded | 1 of 2 | a rollout is in progress",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=False Reconciling | 1 of 2",
@@ -388,7 +388,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             "invalid settings of an installed application",
             Scene::ready().then(settings_changed()).until(is_configure).fails("SettingsInvalid"),
             &[
-                "Degraded | SettingsInvalid: it broke | mend it",
+                "Degraded | SettingsInvalid: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=True Scaled | ",
@@ -401,7 +401,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             "a hook of an installed application that failed",
             Scene::ready().then(settings_changed()).until(is_hook).fails("HookPanicked"),
             &[
-                "Degraded | HookPanicked: it broke | mend it",
+                "Degraded | HookPanicked: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=True Scaled | ",
@@ -427,7 +427,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             "a failing schedule hook",
             Scene::ready().then(schedule()).fails("HookPanicked"),
             &[
-                "Degraded | hook 'prepare': HookPanicked: it broke | mend it",
+                "Degraded | hook 'prepare': HookPanicked: it broke | fix it",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=True Scaled | ",
@@ -458,7 +458,7 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
                 .until(is_configure)
                 .fails("SettingsInvalid"),
             &[
-                "Degraded | hook 'prepare': HookPanicked: it broke | mend it",
+                "Degraded | hook 'prepare': HookPanicked: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=True Scaled | ",
@@ -491,7 +491,7 @@ fn the_old_version_serves_until_the_new_one_fails() {
             "an update that cannot be fetched",
             Scene::ready().then(updated()).fails("RegistryUnreachable"),
             &[
-                "Updating | RegistryUnreachable: it broke | mend it",
+                "Updating | RegistryUnreachable: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "UpdateInstalled=False DownloadFailed | RegistryUnreachable: it broke",
@@ -505,7 +505,7 @@ fn the_old_version_serves_until_the_new_one_fails() {
             "an update whose hook failed",
             Scene::ready().then(updated()).until(is_hook).fails("HookPanicked"),
             &[
-                "Failed | HookPanicked: it broke | mend it",
+                "Failed | HookPanicked: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "UpdateInstalled=False HookFailed | HookPanicked: it broke",
@@ -519,7 +519,7 @@ fn the_old_version_serves_until_the_new_one_fails() {
             "an update that cannot be loaded",
             Scene::ready().then(updated()).until(is_load).fails("BadManifest"),
             &[
-                "Updating | BadManifest: it broke | mend it",
+                "Updating | BadManifest: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "UpdateInstalled=False LoadFromFilesystemFailed | BadManifest: it broke",
@@ -547,7 +547,7 @@ fn the_old_version_serves_until_the_new_one_fails() {
             "an update that refuses the settings",
             Scene::ready().then(updated()).until(is_configure).fails("SettingsInvalid"),
             &[
-                "Updating | SettingsInvalid: it broke | mend it",
+                "Updating | SettingsInvalid: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "UpdateInstalled=False SettingsInvalid | SettingsInvalid: it broke",
@@ -561,7 +561,7 @@ fn the_old_version_serves_until_the_new_one_fails() {
             "an update that cannot be applied",
             Scene::ready().then(updated()).until(is_render).answer(Some(rendered())).fails("Conflict"),
             &[
-                "Failed | Conflict: it broke | mend it",
+                "Failed | Conflict: it broke | fix it",
                 "generation 2 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "UpdateInstalled=False ManifestsApplyFailed | Conflict: it broke",
@@ -595,7 +595,7 @@ fn suspension_and_deletion_outrank_all_else() {
             "requirements lost: checking what would be deleted",
             Scene::ready().then(lost("x is off")),
             &[
-                "Degraded | x is off | the application goes on by itself when the requirements are met",
+                "Degraded | x is off | the application resumes automatically when the requirements are met",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
             ],
@@ -604,7 +604,7 @@ fn suspension_and_deletion_outrank_all_else() {
             "requirements lost: waiting for approval",
             Scene::ready().then(lost("x is off")).fails("ApprovalRequired"),
             &[
-                "Degraded | it broke; cause: x is off | mend it",
+                "Degraded | it broke; cause: x is off | fix it",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
             ],
@@ -613,7 +613,7 @@ fn suspension_and_deletion_outrank_all_else() {
             "requirements lost: suspending",
             suspending("x is off"),
             &[
-                "Suspended | x is off | the application goes on by itself when the requirements are met",
+                "Suspended | x is off | the application resumes automatically when the requirements are met",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=False RequirementsUnmet | x is off",
             ],
@@ -622,7 +622,7 @@ fn suspension_and_deletion_outrank_all_else() {
             "requirements lost: suspended",
             Scene::ready().then(lost("x is off")).rest(),
             &[
-                "Suspended | x is off | the application goes on by itself when the requirements are met",
+                "Suspended | x is off | the application resumes automatically when the requirements are met",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=False RequirementsUnmet | x is off",
             ],
@@ -653,7 +653,7 @@ fn suspension_and_deletion_outrank_all_else() {
             "a deletion whose hook fails",
             Scene::ready().then(deleted()).until(is_delete_hook).fails("HookPanicked"),
             &[
-                "Deleting | HookPanicked: it broke | mend it",
+                "Deleting | HookPanicked: it broke | fix it",
                 "generation 2 version 1.0.0 deletion BeforeHooks",
                 "Installed=False Deleting | the application is being deleted",
                 "Ready=False Deleting | the application is being deleted",
@@ -735,7 +735,7 @@ fn a_restart_leaves_the_status_alone_until_there_is_news() {
     assert_eq!(
         without_registry[..3],
         [
-            "Degraded | Unreachable: it broke | mend it",
+            "Degraded | Unreachable: it broke | fix it",
             "generation 1 version 1.0.0 deletion -",
             "Installed=True Installed | "
         ]

@@ -114,7 +114,7 @@ fn bad_settings_are_refused_with_all_their_problems() {
     let shown = refused(Values::new(shop(), json!([]), Patches::default(), None, LIMIT));
     assert_eq!(shown, ["BadType: spec.settings: must be an object, not a list"]);
     let shown = refused(Values::new(package(&[]), json!({"a": 1}), Patches::default(), None, LIMIT));
-    assert_eq!(shown, ["SettingsWithoutSchema: spec.settings: the package has no schema of settings"]);
+    assert_eq!(shown, ["SettingsWithoutSchema: spec.settings: the package has no settings schema"]);
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_bad_default_is_found_without_any_hook() {
     let package =
         package(&[("openapi/values.yaml", "type: object\nproperties: {a: {type: integer, default: text}}\n")]);
     let shown = refused(Values::new(package, Value::Null, Patches::default(), None, LIMIT));
-    assert_eq!(shown, ["BadType: values: a: must be of type integer, not text"]);
+    assert_eq!(shown, ["BadType: values: a: must be of type integer, not a string"]);
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn a_hook_cannot_change_a_setting() {
         let shown = refused(values.apply_changes("a", &[set("/internal/ok", json!(1)), set(pointer, json!(5))]));
         assert_eq!(shown.len(), 1, "{shown:?}");
         assert!(shown[0].starts_with("SettingOverridden: values: "), "{shown:?}");
-        assert!(shown[0].contains("is a setting of the user"), "{shown:?}");
+        assert!(shown[0].contains("is a user setting"), "{shown:?}");
     }
     assert!(refused(values.apply_changes("a", &[remove("/replicas")]))[0].starts_with("SettingOverridden"));
 }
@@ -303,7 +303,7 @@ fn what_hooks_set_before_is_restored_as_far_as_it_fits() {
     assert_eq!((same.computed(), same.patches()), (before.computed(), before.patches()));
     assert!(unfit.is_empty(), "{unfit:?}");
 
-    // Another version: the list is of numbers, and the color is a setting of the user.
+    // Another version: the list is of numbers, and the color is a user setting.
     let settings = format!("{SETTINGS_YAML}  color: {{type: string, default: blue}}\n");
     let schema = VALUES_YAML.replace("items: {type: string}", "items: {type: integer}");
     let next = package(&[("openapi/settings.yaml", &settings), ("openapi/values.yaml", &schema)]);

@@ -111,7 +111,7 @@ impl<'a> Chain<'a> {
             }
         }
         if self.objects.iter().map(|(_, bytes)| bytes).sum::<usize>() > CONVERSION_BYTES {
-            let message = format!("the converted objects have more than {CONVERSION_BYTES} bytes");
+            let message = format!("the converted objects exceed {CONVERSION_BYTES} bytes");
             return Err(Failure::new("ReviewTooLarge", message).hint("list them in pages"));
         }
         Ok(())
@@ -140,7 +140,7 @@ pub fn check<'a>(hooks: impl IntoIterator<Item = &'a HookDeclaration>, definitio
                 |name| definition["spec"]["versions"].as_array().into_iter().flatten().any(|it| it["name"] == name);
             if let Some(version) = binding.steps().flat_map(<[&str; 2]>::from).find(|it| !has(*it)) {
                 let failure = Failure::new("BadConversion", format!("{place} has no version {version}"));
-                return Err(failure.hint("add the version to the definition, or remove the step"));
+                return Err(failure.hint("add the version to the CRD, or remove the step"));
             }
         }
     }

@@ -107,9 +107,9 @@ fn an_answer_has_to_fit_its_request() {
     let [validating, mutating, conversion] = WebhookKind::ALL;
     assert_eq!(misfit(mutating, with("/metadata/labels", json!({"a": "b"}))), "");
     for (kind, reply, why) in [
-        (validating, None, "did not answer"),
-        (validating, with("/metadata/labels", json!({})), "does not fit"),
-        (mutating, with("", json!(7)), "an object of an object"),
+        (validating, None, "did not respond"),
+        (validating, with("/metadata/labels", json!({})), "does not match"),
+        (mutating, with("", json!(7)), "must return an object"),
         (mutating, with("/type", json!("kubernetes.io/service-account-token")), "/type"),
         (mutating, with("/metadata/name", json!("b")), "/metadata/name"),
         (mutating, with("/metadata/labels", json!({"packages.deckhouse.io/instance": "a"})), "the host's labels"),

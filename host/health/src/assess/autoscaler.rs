@@ -91,7 +91,7 @@ fn condition_of_entry(entry: serde_json::Map<String, Value>) -> Result<Condition
         match value {
             Value::String(text) => *slot = text,
             Value::Null => {}
-            other => return Err(format!("{key} of a condition is {other}, expected a text")),
+            other => return Err(format!("{key} of a condition is {other}, expected a string")),
         }
     }
     Ok(condition)

@@ -462,8 +462,8 @@ fn a_malformed_field_is_unknown_with_its_path() {
     check(
         &pod,
         Unknown,
-        "failed to convert unstructured Pod to typed: status.containerStatuses[].state.terminated.exitCode is a text, \
-         expected a whole number",
+        "failed to convert unstructured Pod to typed: status.containerStatuses[].state.terminated.exitCode is a \
+         string, expected an integer",
     );
     let hpa = object("autoscaling/v2", "HorizontalPodAutoscaler", json!({}), json!({"conditions": {}}));
     check(

@@ -81,7 +81,7 @@ impl Configuration {
     /// The first key that is malformed.
     pub fn from_config_map(document: &Value) -> Result<Self, ConfigError> {
         if let Some(kind) = document.get("kind").filter(|kind| *kind != "ConfigMap") {
-            return Err(ConfigError::new("kind", format!("is {kind}"), "give a ConfigMap such as argocd-cm"));
+            return Err(ConfigError::new("kind", format!("is {kind}"), "pass a ConfigMap such as argocd-cm"));
         }
         let mut configuration = Self::default();
         // In the order of the keys the map comes before the split keys, which override it field by field.
@@ -177,7 +177,7 @@ fn text<'a>(place: &str, value: &'a Value) -> Result<&'a str, ConfigError> {
     match value {
         Value::Null => Ok(""),
         Value::String(text) => Ok(text),
-        _ => Err(ConfigError::new(place, "must be a string", "begin a block of text with |")),
+        _ => Err(ConfigError::new(place, "must be a string", "begin a multi-line string with |")),
     }
 }
 

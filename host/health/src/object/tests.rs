@@ -21,16 +21,16 @@ fn a_complaint_names_the_place_and_both_types() {
     let text = |error: Malformed| error.to_string();
     assert_eq!(
         fields.integer("spec.replicas").map_err(text),
-        Err("spec.replicas is a text, expected a whole number".into())
+        Err("spec.replicas is a string, expected an integer".into())
     );
     assert_eq!(fields.text("status.phase").map_err(text), Err("status is a list, expected an object".into()));
     assert_eq!(
         fields.text("spec.replicas.deep").map_err(text),
-        Err("spec.replicas is a text, expected an object".into())
+        Err("spec.replicas is a string, expected an object".into())
     );
     assert_eq!(
         fields.conditions("list").map(|_| ()).map_err(text),
-        Err("list[].type is a number, expected a text".into())
+        Err("list[].type is a number, expected a string".into())
     );
     assert_eq!(
         fields.items("numbers").map(|_| ()).map_err(text),

@@ -44,7 +44,7 @@ fn a_deployment_is_ready_when_all_its_replicas_are_new_and_available() {
     waits(&case(&three, but(&good, "observedGeneration", json!(1))), UNSEEN);
     waits(&case(&three, json!(null)), "generation 2 is not yet observed by its controller (last observed: 0)");
     waits(&case(&three, but(&good, "updatedReplicas", json!(1))), "1 of 3 replicas are updated");
-    waits(&case(&three, but(&good, "replicas", json!(5))), "old replicas that have not ended: 2");
+    waits(&case(&three, but(&good, "replicas", json!(5))), "old replicas pending termination: 2");
     waits(&case(&three, but(&good, "availableReplicas", json!(2))), "2 of 3 replicas are available");
     // Absent replicas are one, and none are wanted only if the spec says so.
     waits(&case(&json!({}), json!({"observedGeneration": 2})), "0 of 1 replicas are updated");
@@ -77,9 +77,9 @@ fn a_stateful_set_is_ready_when_its_replicas_are_ready_and_of_the_new_revision()
     waits(&case(three(), but(&good, "observedGeneration", json!(1))), UNSEEN);
     waits(&case(three(), but(&good, "updatedReplicas", json!(2))), "2 of 3 replicas are updated");
     waits(&case(three(), but(&good, "readyReplicas", json!(null))), "0 of 3 replicas are ready");
-    waits(&case(three(), but(&good, "replicas", json!(4))), "surplus replicas that have not ended: 1");
+    waits(&case(three(), but(&good, "replicas", json!(4))), "surplus replicas pending termination: 1");
     let half = but(&good, "currentRevision", json!("web-a"));
-    waits(&case(three(), half.clone()), "the update to revision web-b has not ended");
+    waits(&case(three(), half.clone()), "the update to revision web-b has not finished");
 
     let partition = json!({"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 2}}});
     is_ready(&case(partition.clone(), but(&half, "updatedReplicas", json!(1))));
@@ -97,7 +97,7 @@ fn a_daemon_set_is_ready_when_it_runs_on_all_nodes_it_is_meant_for() {
     is_ready(&case(good.clone()));
     is_ready(&case(json!({"observedGeneration": 2, "desiredNumberScheduled": 0})));
     waits(&case(but(&good, "observedGeneration", json!(1))), UNSEEN);
-    waits(&case(json!({"observedGeneration": 2})), "it is not known yet on how many nodes it is to run");
+    waits(&case(json!({"observedGeneration": 2})), "the number of nodes to run on is not known yet");
     waits(&case(but(&good, "currentNumberScheduled", json!(1))), "1 of 2 Pods are scheduled");
     waits(&case(but(&good, "updatedNumberScheduled", json!(1))), "1 of 2 Pods are updated");
     waits(&case(but(&good, "numberAvailable", json!(1))), "1 of 2 Pods are available");
@@ -122,7 +122,7 @@ fn a_replica_set_is_ready_when_all_its_replicas_are() {
         waits(&case(but(&good, "fullyLabeledReplicas", json!(1))), "1 of 2 replicas are fully labelled");
         waits(&case(but(&good, "availableReplicas", json!(1))), "1 of 2 replicas are available");
         waits(&case(but(&good, "readyReplicas", json!(1))), "1 of 2 replicas are ready");
-        waits(&case(but(&good, "replicas", json!(3))), "surplus replicas that have not ended: 1");
+        waits(&case(but(&good, "replicas", json!(3))), "surplus replicas pending termination: 1");
         let failure = json!([{"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate"}]);
         waits(&case(but(&good, "conditions", failure)), "FailedCreate");
     }
@@ -298,7 +298,7 @@ fn an_object_that_is_being_deleted_is_never_ready() {
 #[test]
 fn what_does_not_say_its_kind_is_not_ready() {
     for object in [json!(null), json!([]), json!({"apiVersion": "v1"}), json!({"kind": 7})] {
-        waits(&object, "the object does not say of what kind it is");
+        waits(&object, "the object has no kind");
     }
 }
 

@@ -31,7 +31,7 @@ pub(super) fn deployment(fields: Fields<'_>) -> Reading<Readiness> {
     }
     let old = fields.count("status.replicas")?.saturating_sub(updated);
     if old > 0 {
-        return not_ready(format!("old replicas that have not ended: {old}"));
+        return not_ready(format!("old replicas pending termination: {old}"));
     }
     let available = fields.count("status.availableReplicas")?;
     if available < wanted {
@@ -61,12 +61,12 @@ pub(super) fn stateful_set(fields: Fields<'_>) -> Reading<Readiness> {
     }
     let surplus = fields.count("status.replicas")?.saturating_sub(wanted);
     if surplus > 0 {
-        return not_ready(format!("surplus replicas that have not ended: {surplus}"));
+        return not_ready(format!("surplus replicas pending termination: {surplus}"));
     }
     let current_revision = fields.text("status.currentRevision")?;
     let update_revision = fields.text("status.updateRevision")?;
     if partition == 0 && current_revision != update_revision {
-        return not_ready(format!("the update to revision {update_revision} has not ended"));
+        return not_ready(format!("the update to revision {update_revision} has not finished"));
     }
     ready()
 }
@@ -81,7 +81,7 @@ pub(super) fn daemon_set(fields: Fields<'_>) -> Reading<Readiness> {
     }
     // On how many nodes it is to run is known to the controller alone: absent is unknown, and 0 is fine.
     let Some(wanted) = fields.integer("status.desiredNumberScheduled")? else {
-        return not_ready("it is not known yet on how many nodes it is to run");
+        return not_ready("the number of nodes to run on is not known yet");
     };
     for (path, what) in [
         ("status.currentNumberScheduled", "scheduled"),
@@ -118,7 +118,7 @@ pub(super) fn replica_set(fields: Fields<'_>) -> Reading<Readiness> {
     }
     let surplus = fields.count("status.replicas")?.saturating_sub(wanted);
     if surplus > 0 {
-        return not_ready(format!("surplus replicas that have not ended: {surplus}"));
+        return not_ready(format!("surplus replicas pending termination: {surplus}"));
     }
     ready()
 }

@@ -15,7 +15,7 @@ fn every_word_is_the_same_in_display_serde_and_parsing() {
     }
     let error = "healthy".parse::<Verdict>().unwrap_err();
     assert_eq!(error.word, "healthy");
-    assert!(error.to_string().contains("\"healthy\" is not a verdict"));
+    assert!(error.to_string().contains("\"healthy\" is not a health status"));
 }
 
 #[test]

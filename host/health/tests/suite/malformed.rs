@@ -163,7 +163,7 @@ fn a_field_of_the_wrong_type_is_unknown_and_not_ready_with_its_path() {
     let object = json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": "three"}, "status": {"updatedReplicas": 1},
     });
-    let complaint = "spec.replicas is a text, expected a whole number";
+    let complaint = "spec.replicas is a string, expected an integer";
     let health = assess_as(&object, Compatibility::Documented).unwrap();
     assert_eq!(health.status, Verdict::Unknown);
     assert_eq!(health.message, format!("failed to convert unstructured Deployment to typed: {complaint}"));

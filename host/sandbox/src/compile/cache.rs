@@ -41,9 +41,9 @@ impl Cache {
             let path = folder.display().to_string();
             move |source| SandboxError::Cache { path, what, source }
         };
-        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(failed("make it"))?;
-        own(&folder).map_err(failed("keep others out of it"))?;
-        let key = key(&folder).map_err(failed("read or make its key"))?;
+        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(failed("create it"))?;
+        own(&folder).map_err(failed("restrict its permissions"))?;
+        let key = key(&folder).map_err(failed("read or create its key"))?;
         Ok(Self { folder, key, engine: fingerprint(engine) })
     }
 
@@ -65,12 +65,12 @@ impl Cache {
         match self.verify(&name, &path) {
             Ok(true) => {}
             Ok(false) => {
-                tracing::warn!(file = name, "a compiled component is damaged or not ours; it is compiled again");
+                tracing::warn!(file = name, "a cached component is corrupt or has a foreign signature; recompiling");
                 return None;
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
-                tracing::warn!(file = name, %error, "a compiled component cannot be read; it is compiled again");
+                tracing::warn!(file = name, %error, "a cached component cannot be read; recompiling");
                 return None;
             }
         }
@@ -153,7 +153,7 @@ pub(crate) fn admit(
                     return Ok(component);
                 }
             }
-            Err(error) => tracing::warn!(%error, "a compiled component cannot be kept"),
+            Err(error) => tracing::warn!(%error, "a compiled component cannot be cached"),
         }
     }
     #[expect(unsafe_code, reason = "the bytes come from our own compiler")]

@@ -198,14 +198,14 @@ impl Asked {
             Act::MergePatch(text) => {
                 let patch = json("patch", &text)?;
                 if !patch.is_object() {
-                    return Err("the patch is no JSON object".to_owned());
+                    return Err("the patch is not a JSON object".to_owned());
                 }
                 (reference(self.target)?, Action::MergePatch { patch })
             }
             Act::JsonPatch(text) => {
                 let patch = json("patch", &text)?;
                 if !patch.as_array().is_some_and(|steps| steps.iter().all(Value::is_object)) {
-                    return Err("the patch is no JSON array of objects".to_owned());
+                    return Err("the patch is not a JSON array of objects".to_owned());
                 }
                 (reference(self.target)?, Action::JsonPatch { patch })
             }
@@ -238,13 +238,13 @@ impl Asked {
 }
 
 fn json(what: &str, text: &str) -> std::result::Result<Value, String> {
-    serde_json::from_str(text).map_err(|error| format!("the {what} is no JSON: {error}"))
+    serde_json::from_str(text).map_err(|error| format!("the {what} is not valid JSON: {error}"))
 }
 
 fn object(text: &str) -> std::result::Result<(ObjectRef, Value), String> {
     let value = json("object", text)?;
     if !value.is_object() {
-        return Err("the object is no JSON object".to_owned());
+        return Err("the object is not a JSON object".to_owned());
     }
     let target = ObjectRef::of(&value).map_err(|error| bad_name(&error))?;
     Ok((target, value))

@@ -28,7 +28,7 @@ impl Host for State {
     fn respond(&mut self, answer: Answer) -> Result<()> {
         self.review("review.respond")?;
         if self.reply.is_some() {
-            return Err(Stop::BadOutput("it answered twice".to_owned()).into());
+            return Err(Stop::BadOutput("it responded twice".to_owned()).into());
         }
         let text = |text: &String| shown(text, STATUS_MESSAGE_BYTES);
         self.reply = Some(match answer {
@@ -45,8 +45,8 @@ impl Host for State {
 
 fn parse(objects: &[String]) -> Result<Vec<Value>, Stop> {
     if objects.iter().map(String::len).sum::<usize>() > WEBHOOK_ANSWER_BYTES {
-        return Err(Stop::BadOutput(format!("the objects of its answer have more than {WEBHOOK_ANSWER_BYTES} bytes")));
+        return Err(Stop::BadOutput(format!("the objects in its response exceed {WEBHOOK_ANSWER_BYTES} bytes")));
     }
     let parsed: Result<_, _> = objects.iter().map(|text| serde_json::from_str(text)).collect();
-    parsed.map_err(|error| Stop::BadOutput(format!("an object of its answer is no JSON: {error}")))
+    parsed.map_err(|error| Stop::BadOutput(format!("an object in its response is not valid JSON: {error}")))
 }

@@ -104,7 +104,7 @@ impl random::Host for State {
     fn bytes(&mut self, len: u32) -> Result<Vec<u8>> {
         self.run("random.bytes")?;
         if len > RANDOM_MAX {
-            return Err(Stop::Denied(format!("'random.bytes' of {len} bytes; at most {RANDOM_MAX} a call")).into());
+            return Err(Stop::Denied(format!("'random.bytes' of {len} bytes; at most {RANDOM_MAX} per call")).into());
         }
         let mut bytes = vec![0; usize::try_from(len)?];
         self.random().fill_bytes(&mut bytes);

@@ -212,12 +212,12 @@ fn plan(root: &Value, tokens: &[String], new: &Value) -> std::result::Result<(u6
                 Some(next) => at = next,
                 None => {
                     let token = crate::text::shown(token, 64);
-                    return Err(Refusal::Path(format!("'{token}' is no place in an array of {}", list.len())));
+                    return Err(Refusal::Path(format!("'{token}' is not an index of an array of {}", list.len())));
                 }
             },
             _ => {
                 let token = crate::text::shown(token, 64);
-                return Err(Refusal::Path(format!("what should hold '{token}' is neither object nor array")));
+                return Err(Refusal::Path(format!("the parent of '{token}' is not an object or an array")));
             }
         }
     }
@@ -254,7 +254,7 @@ fn removal(root: &Value, parents: &[String], last: &str) -> std::result::Result<
         let next = match at {
             Value::Object(map) => map.get(token),
             Value::Array(list) => index(token).and_then(|at| list.get(at)),
-            _ => return Err(Refusal::Path("something on the way is neither object nor array".to_owned())),
+            _ => return Err(Refusal::Path("a parent is not an object or an array".to_owned())),
         };
         match next {
             Some(next) => at = next,
@@ -270,7 +270,7 @@ fn removal(root: &Value, parents: &[String], last: &str) -> std::result::Result<
             let comma = u64::from(list.len() > 1);
             Ok(index(last).and_then(|at| list.get(at)).map(|value| comma + length(value)))
         }
-        _ => Err(Refusal::Path("something on the way is neither object nor array".to_owned())),
+        _ => Err(Refusal::Path("a parent is not an object or an array".to_owned())),
     }
 }
 

@@ -7,7 +7,7 @@ use barbless_domain::run::Clock;
 #[non_exhaustive]
 pub enum JqError {
     /// It is no program, or uses what does not exist here.
-    #[error("the jq program is wrong at line {line}, column {column}: {message}")]
+    #[error("the jq program is invalid at line {line}, column {column}: {message}")]
     BadProgram {
         /// What is wrong.
         message: String,
@@ -93,12 +93,12 @@ impl JqError {
         match self {
             Self::BadProgram { hint, .. } => hint,
             Self::Failed { .. } => "use `?` or `//` for fields that some objects do not have",
-            Self::BadInput { .. } => "the object is damaged; get it again",
-            Self::TimedOut { .. } => "a filter is for picking fields: let the hook do what takes longer",
-            Self::TooLarge { .. } => "pick fewer fields, or let the hook do the work",
-            Self::OutOfMemory { .. } => "bound recursion and ranges, or let the hook do the work",
-            Self::Crashed { .. } => "write the filter in another way, and report it",
-            Self::Unavailable { .. } => "it is tried again with the next change of the object",
+            Self::BadInput { .. } => "the object is corrupt; fetch it again",
+            Self::TimedOut { .. } => "a filter is for selecting fields: move slow work into the hook",
+            Self::TooLarge { .. } => "select fewer fields, or move the work into the hook",
+            Self::OutOfMemory { .. } => "limit recursion and ranges, or move the work into the hook",
+            Self::Crashed { .. } => "rewrite the filter, and report this as a bug",
+            Self::Unavailable { .. } => "it is retried when the object next changes",
         }
     }
 
@@ -115,11 +115,11 @@ fn hint(missing: &str) -> &'static str {
     match missing.split('/').next().unwrap_or_default() {
         "env" | "$ENV" => "a filter sees nothing but its object; take settings from the values in the hook",
         "input" | "inputs" | "input_filename" | "input_line_number" => "a filter is applied to one object at a time",
-        "now" | "localtime" => "a filter must give the same for the same object; compare times in the hook",
+        "now" | "localtime" => "a filter must return the same result for the same object; compare times in the hook",
         "halt" | "halt_error" => "use `empty` for no output and `error` for a failure",
         "debug" | "stderr" => "a filter has no output beside its result; log in the hook",
-        "import" | "include" => "write the definitions into the program",
-        "" => "see the manual of jq; what is there is what gojq has",
+        "import" | "include" => "define the functions in the program itself",
+        "" => "see the jq manual; the supported features are those of gojq",
         _ => "check the spelling and the number of arguments, separated by `;`",
     }
 }

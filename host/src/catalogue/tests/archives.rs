@@ -29,11 +29,11 @@ fn file(path: &str) -> Vec<u8> {
 #[test]
 fn hostile_archives_are_refused() {
     let cases = [
-        (vec![file("../a")], "no plain relative path"),
-        (vec![file("a/../../b")], "no plain relative path"),
-        (vec![file("/etc/passwd")], "no plain relative path"),
-        (vec![file("a\\b")], "no plain relative path"),
-        (vec![entry(XHeader, "x", "13 path=../a\n"), file("a")], "no plain relative path"),
+        (vec![file("../a")], "not a plain relative path"),
+        (vec![file("a/../../b")], "not a plain relative path"),
+        (vec![file("/etc/passwd")], "not a plain relative path"),
+        (vec![file("a\\b")], "not a plain relative path"),
+        (vec![entry(XHeader, "x", "13 path=../a\n"), file("a")], "not a plain relative path"),
         (vec![header(Regular, b"\xff", 0o644, 0)], "not UTF-8"),
         (vec![entry(Symlink, "a", "")], "is a link"),
         (vec![entry(Link, "a", "")], "is a link"),

@@ -46,7 +46,7 @@ pub(super) fn check(root: &Chart, values: &Map<String, Json>, limits: &Limits) -
         format!("{head}{of}")
     };
     let mut error = Error::chart("", text(told.ours.trim_end()))
-        .with_hint("correct the values; to render all the same, skip the validation of schemas");
+        .with_hint("fix the values, or skip schema validation to render anyway");
     error.kind = Kind::Schema;
     error.detail.helm = text(&told.helm);
     Err(error)

@@ -101,7 +101,7 @@ impl<'r> Run<'r> {
             let answer = match self.lookup.lookup(api_version, kind, namespace, name) {
                 Ok(Json::Null) => Ok(Json::Object(serde_json::Map::new())),
                 Ok(object @ Json::Object(_)) => Ok(object),
-                Ok(other) => Err(format!("the answer is of type {}, not an object", crate::json::kind(&other))),
+                Ok(other) => Err(format!("the response is of type {}, not an object", crate::json::kind(&other))),
                 Err(message) => Err(message),
             };
             let bytes = answer.as_ref().map_or(0, json_bytes);
@@ -112,7 +112,7 @@ impl<'r> Run<'r> {
             self.looked_up.insert(key.clone(), (answer.map(Rc::new), bytes));
         }
         let Some((answer, bytes)) = self.looked_up.get(&key) else {
-            return Err(Fault::message("the answer of the cluster was lost"));
+            return Err(Fault::message("the cluster's response was lost"));
         };
         let (answer, bytes) = (answer.clone(), *bytes);
         self.charge(bytes as u64 / 64)?;

@@ -239,7 +239,7 @@ impl Reader {
             }
             Event::Alias(id) => {
                 let Some((value, size)) = self.anchors.get(&id).cloned() else {
-                    return Err(plain("yaml: an alias stands inside of what it names"));
+                    return Err(plain("yaml: an alias refers to a node that contains it"));
                 };
                 self.count(size)?;
                 if self.wants_key() {

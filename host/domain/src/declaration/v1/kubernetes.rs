@@ -53,7 +53,7 @@ impl<'a> Parser<'a> {
             return None;
         }
         for key in DEAD.iter().filter(|key| node.value.get(key).is_some()) {
-            let message = format!("'{key}' does nothing, in shell-operator neither");
+            let message = format!("'{key}' has no effect, here or in shell-operator");
             self.report("DeadField", &join(&node.pointer, key), message, Some("remove it"));
         }
         let Common { group, includes, has_queue } = self.common(node, "kubernetes binding", snapshots);
@@ -86,7 +86,7 @@ impl<'a> Parser<'a> {
         let execute_on_synchronization = self.flag_member(node, "executeHookOnSynchronization").unwrap_or(true);
         let wait_for_synchronization = self.flag_member(node, "waitForSynchronization").unwrap_or(true);
         if !wait_for_synchronization && !has_queue {
-            let message = "without a queue this was ignored, and the binding was waited for";
+            let message = "shell-operator ignores this without a queue and waits for the binding";
             let hint = Some("remove it, or name a queue");
             self.report("BadValue", &join(&node.pointer, "waitForSynchronization"), message, hint);
         }
@@ -117,7 +117,7 @@ impl<'a> Parser<'a> {
         // Both are looked at before anything is given up.
         let version = version.map(|(pointer, version)| {
             let good = Gvk::parse(version, "Kind").map_err(|error| {
-                let message = format!("'{}' is no apiVersion: {}", shown(version), error.reason);
+                let message = format!("'{}' is not a valid apiVersion: {}", shown(version), error.reason);
                 self.report("BadKind", &pointer, message, Some("for example v1 or apps/v1"));
             });
             good.map(|_| version)
@@ -125,7 +125,7 @@ impl<'a> Parser<'a> {
         let kind = self.reader.required(node, "kind")?;
         let text = self.string(&kind)?;
         if let Err(error) = Gvk::parse("v1", text) {
-            let message = format!("'{}' is no kind: {}", shown(text), error.reason);
+            let message = format!("'{}' is not a valid kind: {}", shown(text), error.reason);
             self.report("BadKind", &kind.pointer, message, Some("for example Deployment"));
             return None;
         }
@@ -134,7 +134,7 @@ impl<'a> Parser<'a> {
             None => {
                 let known = kinds::preferred(text);
                 if known.is_none() {
-                    let message = format!("'{}' is no kind of Kubernetes itself, so its apiVersion must be said", text);
+                    let message = format!("'{}' is not a built-in kind, so apiVersion is required", text);
                     self.report("MissingKey", &kind.pointer, message, Some("add `apiVersion: <group>/<version>`"));
                 }
                 known.map(|(version, kind)| (version.to_owned(), kind.to_owned()))

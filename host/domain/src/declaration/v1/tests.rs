@@ -632,30 +632,30 @@ beforeAll: 1
 }
 
 /// What is said of it, hints in brackets.
-const EVERYTHING: &str = r#"hooks/bindings/shop.yaml:2:1: onStartup: must be a whole number, not text
-hooks/bindings/shop.yaml:3:12: settings.executionMinInterval: must be text, not a number [put it in quotes]
+const EVERYTHING: &str = r#"hooks/bindings/shop.yaml:2:1: onStartup: must be an integer, not a string
+hooks/bindings/shop.yaml:3:12: settings.executionMinInterval: must be a string, not a number [put it in quotes]
 hooks/bindings/shop.yaml:5:3: schedule[0].crontabs: the key 'crontabs' is not known [did you mean 'crontab'?]
 hooks/bindings/shop.yaml:5:3: schedule[0]: the key 'crontab' is missing
-hooks/bindings/shop.yaml:6:3: schedule[0].allowFailure: must be true or false, not text
+hooks/bindings/shop.yaml:6:3: schedule[0].allowFailure: must be true or false, not a string
 hooks/bindings/shop.yaml:8:3: kubernetes[0].kinds: the key 'kinds' is not known [did you mean 'kind'?]
 hooks/bindings/shop.yaml:8:3: kubernetes[0]: the key 'kind' is missing
-hooks/bindings/shop.yaml:9:3: kubernetes[1].name: the name 'two words' of the kubernetes binding may hold letters, digits, '-', '_', '.' and '/' only
-hooks/bindings/shop.yaml:10:3: kubernetes[1].kind: 'Widget' is no kind of Kubernetes itself, so its apiVersion must be said [add `apiVersion: <group>/<version>`]
+hooks/bindings/shop.yaml:9:3: kubernetes[1].name: the name 'two words' of the kubernetes binding may contain only letters, digits, '-', '_', '.' and '/'
+hooks/bindings/shop.yaml:10:3: kubernetes[1].kind: 'Widget' is not a built-in kind, so apiVersion is required [add `apiVersion: <group>/<version>`]
 hooks/bindings/shop.yaml:11:3: kubernetes[1].keepFullObjectsInMemory: without a jqFilter nothing of the objects would be kept [add a jqFilter, or remove keepFullObjectsInMemory]
 hooks/bindings/shop.yaml:12:15: kubernetes[1].namespace.nameSelector: must be an object, not a list
-hooks/bindings/shop.yaml:13:3: kubernetes[1].includeSnapshotsFrom: must be a list, not text [a list is written [a, b]]
-hooks/bindings/shop.yaml:16:3: kubernetes[2].kind: 'widgets/status' is no kind: only up to 63 letters and digits are allowed [for example Deployment]
-hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'a b' is no name of a label [for example app.kubernetes.io/name]
-hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'c d' is no value of a label [up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends]
+hooks/bindings/shop.yaml:13:3: kubernetes[1].includeSnapshotsFrom: must be a list, not a string [a list is written [a, b]]
+hooks/bindings/shop.yaml:16:3: kubernetes[2].kind: 'widgets/status' is not a valid kind: only up to 63 letters and digits are allowed [for example Deployment]
+hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'a b' is not a valid label key [for example app.kubernetes.io/name]
+hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'c d' is not a valid label value [up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends]
 hooks/bindings/shop.yaml:17:67: kubernetes[2].labelSelector.matchExpressions[0]: Exists takes no values [use In or NotIn]
 hooks/bindings/shop.yaml:18:38: kubernetes[2].fieldSelector.matchExpressions[0]: the namespace cannot be selected [objects of the application's own namespace are selected anyway]
-hooks/bindings/shop.yaml:19:31: kubernetes[2].nameSelector.matchNames[0]: 'a*' is no name of an object [names are compared as they are; use a label selector]
-hooks/bindings/shop.yaml:19:40: kubernetes[2].nameSelector.matchNames[2]: 'b' is there twice
-hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: the name of a queue cannot end with '/sync' [every queue has one such for its first runs]
-hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: its queue is 'a/sync', that of schedule[0] is 'main': a hook has one queue [split the hook into one for each queue]
-hooks/bindings/shop.yaml:21:3: kubernetes[2].group: the name 'a b' of the group may hold letters, digits, '-', '_', '.' and '/' only
-hooks/bindings/shop.yaml:22:3: kubernetes[2].allowFailure: allowFailure is true, that of schedule[0] is false: a hook has one policy [split the hook into one that may fail and one that may not]
-hooks/bindings/shop.yaml:23:1: onKubernetesEvent: is a key of the v0 form, which is not read [use `kubernetes`]
+hooks/bindings/shop.yaml:19:31: kubernetes[2].nameSelector.matchNames[0]: 'a*' is not a valid object name [names are matched exactly; use a label selector]
+hooks/bindings/shop.yaml:19:40: kubernetes[2].nameSelector.matchNames[2]: 'b' is listed twice
+hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: the name of a queue cannot end with '/sync' [the suffix is reserved for the Synchronization runs of each queue]
+hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: its queue is 'a/sync', but schedule[0] uses 'main': a hook has one queue [split the hook into one for each queue]
+hooks/bindings/shop.yaml:21:3: kubernetes[2].group: the name 'a b' of the group may contain only letters, digits, '-', '_', '.' and '/'
+hooks/bindings/shop.yaml:22:3: kubernetes[2].allowFailure: allowFailure is true, but false in schedule[0]: a hook has one failure policy [split the hook into one that may fail and one that may not]
+hooks/bindings/shop.yaml:23:1: onKubernetesEvent: is a key of the v0 format, which is not supported [use `kubernetes`]
 "#;
 
 #[test]
@@ -738,7 +738,7 @@ fn a_configuration_for_no_hook_is_told_with_the_hooks_that_there_are() {
         assert_eq!((problem.reason.as_str(), problem.file.as_str()), ("UnknownHook", FILE));
         problem.hint.clone().unwrap()
     };
-    assert_eq!(told(&["shops", "other"]), "did you mean 'shops'? The name of the file is that of the hook");
+    assert_eq!(told(&["shops", "other"]), "did you mean 'shops'? The file must be named after the hook");
     assert_eq!(told(&["zebra", "ant"]), "the hooks are: ant, zebra");
     assert_eq!(told(&[]), "the package declares no hook at all");
 }

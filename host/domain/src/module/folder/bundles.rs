@@ -1,6 +1,6 @@
 //! Checks the choice of bundle and edition against the folder.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{ANY_EDITION, Folder, MODULES, own_switch, switch_files, switches};
 use crate::module::values_key;
@@ -15,6 +15,12 @@ pub fn bundle_of(path: &str) -> Option<&str> {
     path.strip_prefix(MODULES)?.strip_prefix("/values-")?.strip_suffix(".yaml")
 }
 
+/// A bundle's name as it is usually written, from the lower-case form in a file name.
+fn capitalised(name: &str) -> String {
+    let mut chars = name.chars();
+    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
+}
+
 impl Folder {
     /// Checks that the platform has a bundle. `files` are the [`switch_files`] of all bundles.
     ///
@@ -22,15 +28,17 @@ impl Folder {
     /// `UnknownBundle` if neither a manifest nor a file names it.
     pub fn check_bundle(&self, bundle: &str, files: &PackageSource) -> Result<(), Problem> {
         let editions = self.modules.iter().flat_map(|(_, package)| package.manifest.editions.values());
-        let mut known: BTreeSet<_> =
-            editions.flat_map(|it| &it.enabled_in_bundles).map(|it| it.to_lowercase()).collect();
-        known.extend(files.iter().filter_map(|(path, _)| bundle_of(path)).chain([DEFAULT_BUNDLE]).map(str::to_owned));
+        let in_files = files.iter().filter_map(|(path, _)| bundle_of(path)).chain([DEFAULT_BUNDLE]).map(capitalised);
+        let in_manifests = editions.flat_map(|it| &it.enabled_in_bundles).cloned();
+        // Names match in any case. A manifest's spelling comes last, so it is the one shown.
+        let known: BTreeMap<_, _> = in_files.chain(in_manifests).map(|name| (name.to_lowercase(), name)).collect();
         let wanted = bundle.to_lowercase();
-        if known.contains(&wanted) {
+        if known.contains_key(&wanted) {
             return Ok(());
         }
-        let known = Vec::from_iter(known.iter().map(String::as_str));
-        let guess = nearest(&wanted, &known).map(|it| format!("did you mean '{it}'? ")).unwrap_or_default();
+        let keys = Vec::from_iter(known.keys().map(String::as_str));
+        let guess = nearest(&wanted, &keys).map(|it| format!("did you mean '{}'? ", known[it])).unwrap_or_default();
+        let known = Vec::from_iter(known.values().map(String::as_str));
         let message = format!("there is no bundle '{bundle}'; the bundles are: {}", known.join(", "));
         let [_, file] = switch_files(bundle);
         Err(Problem::new("UnknownBundle", MODULES, "", message)

@@ -124,12 +124,12 @@ fn a_rollback_that_cannot_be_is_told_and_stops_nothing() {
     let mut world = installed();
     world.send(Event::Observed(rollback(77)));
     let (ticket, _) = world.flying.pop_first().unwrap();
-    let failure = Failure::new("NoSuchRevision", "there is no revision 77").hint("there are: 1");
+    let failure = Failure::new("NoSuchRevision", "there is no revision 77").hint("available revisions: 1");
     world.send(Event::Answered(ticket, Answer::Refused(failure)));
     assert_eq!(shown(&world), Some("False NoSuchRevision".into()));
     let status = world.status.clone().unwrap();
     let told = &status.conditions.iter().find(|one| one.kind == "RequestsAccepted").unwrap().message;
-    assert_eq!(told, "annotation packages.deckhouse.io/rollback-to: there is no revision 77 (there are: 1)");
+    assert_eq!(told, "annotation packages.deckhouse.io/rollback-to: there is no revision 77 (available revisions: 1)");
     world.settle();
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
     assert!(world.app.is_idle());

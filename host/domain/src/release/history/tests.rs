@@ -98,7 +98,7 @@ fn a_refusal_says_who_and_what_to_do() {
         may_begin(&owned(PendingUpgrade, "host-1", ago(1)), Action::Upgrade, "me", now()).expect_err("locked");
     assert_eq!(refusal.to_string(), "revision 2 is pending-upgrade by host-1");
     let refusal = may_begin(&history(&[PendingInstall]), Action::Upgrade, "me", now()).expect_err("locked");
-    assert_eq!(refusal.to_string(), "revision 1 is pending-install by somebody who left no name");
+    assert_eq!(refusal.to_string(), "revision 1 is pending-install by an unknown owner");
     assert!(refusal.hint().contains("roll back"), "{}", refusal.hint());
 }
 
@@ -120,7 +120,7 @@ fn a_rollback_goes_to_the_number_before_unless_told() {
     assert_eq!(rollback_target(&three, 1), Ok(1));
     assert_eq!(rollback_target(&three, 3), Ok(3));
     let missing = rollback_target(&three, 7).expect_err("none");
-    assert_eq!((missing.wanted, missing.hint().as_str()), (7, "there are: 1, 2, 3"));
+    assert_eq!((missing.wanted, missing.hint().as_str()), (7, "available revisions: 1, 2, 3"));
     assert_eq!(rollback_target(&history(&[Deployed]), 0).expect_err("none").wanted, 0);
     assert_eq!(rollback_target(&[], 0).expect_err("none").kept, Vec::<u32>::new());
     assert_eq!(last_good(&history(&[Superseded, Failed, Failed]), 3), Some(1));

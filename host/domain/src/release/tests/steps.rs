@@ -224,7 +224,7 @@ fn removal_waits_for_what_its_annotations_name() {
     let inventory = [waits("a", "b"), waits("b", "a")];
     let plan = plan_removal(&input(&inventory));
     assert_eq!(shown(&plan), ["-b -a", "-b? -a?"]);
-    assert!(plan.notes.iter().any(|note| note.contains("wait for each other")), "{:?}", plan.notes);
+    assert!(plan.notes.iter().any(|note| note.contains("form a cycle")), "{:?}", plan.notes);
 }
 
 #[test]

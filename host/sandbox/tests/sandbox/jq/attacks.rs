@@ -153,14 +153,14 @@ fn nothing_reaches_out_of_an_evaluation() {
         ("halt", "halt", "`empty`"),
         ("halt_error", "halt_error", "`empty`"),
         ("\"x\" | halt_error(3)", "halt_error", "`empty`"),
-        ("now", "now", "same for the same object"),
+        ("now", "now", "same result for the same object"),
         ("$__prog_args", "$__prog_args", "spelling"),
         ("$__loc__", "$__loc__", "spelling"),
         ("get_search_list", "get_search_list", "spelling"),
         ("splits", "splits", "number of arguments"),
-        ("import \"a\" as a; a::f", "modules", "into the program"),
-        ("import \"a\" as $a; $a", "modules", "into the program"),
-        ("include \"/etc/passwd\"; .", "modules", "into the program"),
+        ("import \"a\" as a; a::f", "modules", "in the program itself"),
+        ("import \"a\" as $a; $a", "modules", "in the program itself"),
+        ("include \"/etc/passwd\"; .", "modules", "in the program itself"),
     ] {
         let error = refusal(program);
         let JqError::BadProgram { message, offset, hint: told, .. } = &error else { panic!("{program}: {error:?}") };

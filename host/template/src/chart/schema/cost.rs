@@ -120,7 +120,7 @@ impl<'s> Count<'s> {
             return Err(Problem::TooMuch);
         }
         if !self.open.insert(key) {
-            return Err(Problem::Schema("references of the schema lead in a circle".into()));
+            return Err(Problem::Schema("the schema has circular references".into()));
         }
         let is_root = std::ptr::eq(schema, self.root);
         let identified = keywords.get("$id").or_else(|| keywords.get("id").filter(|_| self.draft == Draft::Draft4));

@@ -144,7 +144,7 @@ fn a_schema_reads_nothing_but_itself() {
     let inner = json!({"properties": {"a": {"$id": "https://example.com/b", "$ref": "#/x"}}}).to_string();
     assert!(check(&inner, &json!({"a": 1})).unwrap_err().helm().contains("not supported"));
     for circle in [r##"{"$ref": "#"}"##, r##"{"allOf": [{"anyOf": [{"$ref": "#"}]}]}"##] {
-        assert!(check(circle, &json!({})).unwrap_err().helm().contains("circle"), "{circle}");
+        assert!(check(circle, &json!({})).unwrap_err().helm().contains("circular references"), "{circle}");
     }
 }
 
