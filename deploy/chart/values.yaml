@@ -1,46 +1,50 @@
 image:
-  # Required. No image is published: build the Dockerfile and push it to a registry of yours.
+  # Required. No image is published: build the Dockerfile and push it to your registry.
   repository: ""
-  # The chart's appVersion if empty. A digest takes the place of the tag.
+  # Default: the chart's appVersion. A digest overrides the tag.
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# One replica leads; all answer the webhook.
+# One replica is the leader. All replicas serve the admission webhook.
 replicaCount: 2
 
-# Look after the Applications of this namespace only; of all if empty.
+# Manage only the Applications in this namespace. Default: all namespaces.
 watchNamespace: ""
 
-# The OperatorConfiguration (docs/operating/operator.md). Changes need no restart. Without a grant no hook may touch the cluster.
+# The OperatorConfiguration (docs/operating/operator.md). Changes need no restart.
 config:
   platform: {}
+  # What packages may do (docs/operating/grants.md). Without a grant, hooks have no access to the cluster.
   grants: []
-  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval (docs/operating/deletion.md).
+  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval
+  # (docs/operating/deletion.md).
   unattendedDeletion: false
 
-# The modules and global hooks of the platform (docs/operating/modules.md). They need grants with `modules` in `config.grants`.
+# The platform's modules and global hooks (docs/operating/modules.md). Grant their permissions with `modules` rules in
+# `config.grants`.
 modules:
   enabled: false
-  # The folder with modules/ and global-hooks/, read at the start. Modules that it no longer has are removed.
+  # The directory with modules/ and global-hooks/, read at startup. Modules that are missing from it are uninstalled.
   path: /modules
-  # A volume source that is mounted there, such as {image: {reference: …}}; none if the operator's image has the folder.
+  # A volume source to mount at `path`, such as {image: {reference: …}}. Leave empty if the operator's image contains
+  # the directory.
   volume: {}
   bundle: Default
   edition: ""
-  # For the releases of modules; <release namespace>-modules if empty. It stays when the chart is removed.
+  # The namespace for module releases. Default: <release namespace>-modules. It is kept when the chart is uninstalled.
   namespace: ""
   createNamespace: true
 
-# Custom health checks, as the data of argocd-cm (docs/operating/health.md). A change restarts the operator.
+# Custom health checks, in the format of argocd-cm's data (docs/operating/health.md). A change restarts the operator.
 healthChecks: {}
 
 log:
   level: warn,barbless=info
   format: json
 
-# Helm never upgrades what is in crds/, so the operator applies its definitions when it starts.
+# Let the operator apply its CRDs at startup. Helm does not upgrade the CRDs in crds/.
 upgradeCRDs: true
 
 serviceAccount:
@@ -48,16 +52,16 @@ serviceAccount:
 
 rbac:
   create: true
-  # Add Applications to the built-in roles view, edit and admin. Whoever can create an Application has the operator
-  # install any available package in that namespace.
+  # Add Applications to the built-in roles view, edit and admin. Anyone who can create an Application can install any
+  # available package in that namespace.
   aggregateToDefaultRoles: false
-  # Names of the ServiceAccounts that `config.grants[].serviceAccount` uses are allowed for impersonation automatically.
-  # These are the rights with which all other applications are installed:
+  # RBAC permissions for installing applications whose grant names no ServiceAccount. The operator is automatically
+  # allowed to impersonate those named in `config.grants[].serviceAccount`.
   workloads:
     enabled: true
-    # Where; in all watched namespaces if empty. They must exist.
+    # The namespaces in which the permissions are bound. They must exist. Default: all watched namespaces.
     namespaces: []
-    # Resources that may be read and written, by API group. Release records are Secrets.
+    # Resources that may be read and written, by API group. Secrets are required for release records.
     resources:
       core: [configmaps, persistentvolumeclaims, pods, secrets, serviceaccounts, services]
       apps: [daemonsets, deployments, replicasets, statefulsets]
@@ -74,23 +78,23 @@ webhook:
   failurePolicy: Fail
   timeoutSeconds: 10
 
-# Refuse changes to the rendered objects of applications that are not in maintenance mode.
+# Reject manual changes to the rendered objects of applications that are not in maintenance mode.
 protection:
   enabled: false
   validationActions: [Deny]
-  # Beside the operator, the ServiceAccounts that it impersonates, and those named d8a-* in the object's namespace.
+  # Always exempt: the operator, the ServiceAccounts it impersonates, and those named d8a-* in the object's namespace.
   exemptUsers: ["system:apiserver", "system:kube-controller-manager", "system:kube-scheduler"]
   exemptGroups: ["system:nodes", "system:serviceaccounts:kube-system"]
 
 networkPolicy:
   enabled: true
-  # Peers that may read metrics; nobody if empty.
+  # Peers that may read metrics. An empty list allows none.
   metricsFrom:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: monitoring}
-  # Peers that may reach the HTTPS port; everybody if empty, since the API server's address differs between clusters.
+  # Peers that may reach the HTTPS port. An empty list allows all, because the API server's address varies by cluster.
   httpsFrom: []
-  # Egress rules; unrestricted if empty. The operator needs DNS, the API server, registries and the OTLP collector.
+  # Egress rules. An empty list allows all. The operator needs DNS, the API server, registries and the OTLP collector.
   egress: []
 
 podDisruptionBudget:
@@ -108,14 +112,14 @@ dashboard:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# The limit has room for the child process that compiles components.
+# The memory limit leaves room for the child process that compiles components.
 resources:
   requests: {cpu: 100m, memory: 256Mi}
   limits: {memory: 3Gi}
-# Bundles, compiled components and run records. The state of record is the cluster.
+# Size limit of the emptyDir for cached bundles, compiled components and run records. All other state is in the cluster.
 dataSizeLimit: 8Gi
 
-# "0.0.0.0" on nodes whose kernel has no IPv6.
+# Use "0.0.0.0" on nodes without IPv6 support in the kernel.
 bindAddress: "[::]"
 podSecurityContext:
   runAsNonRoot: true
