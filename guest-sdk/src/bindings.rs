@@ -8,7 +8,7 @@
 /// The world of a component with hooks.
 pub mod hooks {
     wit_bindgen::generate!({
-        path: "../wit",
+        path: "wit",
         world: "hook-component",
         pub_export_macro: true,
         export_macro_name: "export_hooks",
@@ -21,7 +21,7 @@ pub mod hooks {
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({
-        path: "../wit",
+        path: "wit",
         world: "settings-checker",
         pub_export_macro: true,
         export_macro_name: "export_settings_checker",
@@ -37,7 +37,7 @@ pub mod settings_checker {
 /// The world of a component that decides whether its module runs.
 pub mod enabled_checker {
     wit_bindgen::generate!({
-        path: "../wit",
+        path: "wit",
         world: "enabled-checker",
         pub_export_macro: true,
         export_macro_name: "export_enabled_checker",
@@ -53,7 +53,7 @@ pub mod enabled_checker {
 /// The world of a component that projects objects.
 pub mod object_filter {
     wit_bindgen::generate!({
-        path: "../wit",
+        path: "wit",
         world: "object-filter",
         pub_export_macro: true,
         export_macro_name: "export_object_filter",
@@ -66,7 +66,7 @@ pub mod object_filter {
 /// The world of a component that judges the health of objects.
 pub mod health_assessor {
     wit_bindgen::generate!({
-        path: "../wit",
+        path: "wit",
         world: "health-assessor",
         pub_export_macro: true,
         export_macro_name: "export_health_assessor",

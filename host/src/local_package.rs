@@ -220,9 +220,8 @@ pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
             .exit(Exit::Usage)
     })?;
     let mut grant = Grant::with(file.permissions);
-    if let Some(mut interfaces) = file.interfaces {
-        interfaces.insert(Interface::PatchCollector);
-        grant.interfaces = interfaces;
+    if let Some(interfaces) = &file.interfaces {
+        grant.set_interfaces(interfaces);
     }
     Ok(Grants::Fixed(grant))
 }

@@ -54,7 +54,7 @@ impl Trust {
         let mut grant = Grant::with(needs::as_requested(requested, self.across_namespaces));
         grant.permissions.extend_from_slice(&self.permissions);
         if let Some(interfaces) = &self.interfaces {
-            grant.interfaces.retain(|it| *it == Interface::PatchCollector || interfaces.contains(it));
+            grant.set_interfaces(interfaces);
         }
         grant
     }

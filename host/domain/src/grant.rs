@@ -1,4 +1,4 @@
-//! What the operator allows the hooks of a package to do. Unset means deny.
+//! What an administrator allows a package to do. Access to the cluster is denied until it is granted.
 //!
 //! [`allows`] is the one choke point: every import that is linked, every operation and every watch passes it. Nothing
 //! here knows the cluster; where a decision needs the live object, [`allows_object`] is asked with it, and
@@ -95,6 +95,17 @@ impl Interface {
         Self::Review,
         Self::Wasi,
     ];
+
+    /// Whether a grant that lists no interfaces includes it. Only the interfaces of WIT 0.1.0 are included: none of them
+    /// reaches outside the run. Never extend this list, so that a new capability is denied until a grant names it.
+    #[must_use]
+    pub fn is_default(self) -> bool {
+        use Interface::*;
+        matches!(
+            self,
+            PatchCollector | Snapshots | Values | Settings | Instance | Log | Metrics | Clock | Random | Review | Wasi
+        )
+    }
 
     /// Name in the contract, for example `patch-collector`.
     #[must_use]
@@ -219,10 +230,16 @@ impl Grant {
         }
     }
 
-    /// All interfaces, none of which reaches the cluster, and the given permissions.
+    /// The [default](Interface::is_default) interfaces and the given permissions.
     #[must_use]
     pub fn with(permissions: Vec<Permission>) -> Self {
-        Self { interfaces: Interface::ALL.into_iter().collect(), permissions, operator_namespace: None }
+        let interfaces = Interface::ALL.into_iter().filter(|interface| interface.is_default()).collect();
+        Self { interfaces, permissions, operator_namespace: None }
+    }
+
+    /// Grants exactly these interfaces, and `patch-collector`, which is always linked.
+    pub fn set_interfaces(&mut self, interfaces: &BTreeSet<Interface>) {
+        self.interfaces = interfaces.iter().copied().chain([Interface::PatchCollector]).collect();
     }
 }
 

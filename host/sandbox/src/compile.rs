@@ -310,6 +310,8 @@ fn compile() -> Result<(), (u8, String)> {
 /// Limits this process.
 fn bound(limits: &GuestLimits) -> rustix::io::Result<()> {
     let both = |limit| Rlimit { current: Some(limit), maximum: Some(limit) };
+    // Apple Silicon rejects every useful value, so there the compiler is bounded by CPU time and component size only.
+    #[cfg(not(target_os = "macos"))]
     setrlimit(Resource::As, both(limits.compile_memory_bytes))?;
     // The soft limit sends a signal of its own, by which the parent knows the cause; the hard one kills.
     let cpu = limits.compile_cpu_s.max(1);

@@ -10,11 +10,11 @@ use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE}
 use barbless_domain::run::LogLine;
 use tokio::sync::OnceCell;
 use wasmtime::Store;
-use wasmtime::component::{ComponentExportIndex, ComponentNamedList, HasSelf, Instance, Lift, Linker, Lower};
+use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 
+use crate::capability;
 use crate::compile::Workshop;
 use crate::config::Config;
-use crate::contract::barbless::hooks as wit;
 use crate::contract::{
     self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
     ProjectResults,
@@ -248,12 +248,7 @@ impl Sandbox {
         if let Some(linker) = linkers.get(interfaces) {
             return Ok(Arc::clone(linker));
         }
-        let mut linker = Linker::new(self.0.machine.wasmtime());
-        wit::types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
-        for &interface in interfaces {
-            link(&mut linker, interface)?;
-        }
-        let linker = Arc::new(linker);
+        let linker = Arc::new(capability::linker(self.0.machine.wasmtime(), interfaces)?);
         linkers.insert(interfaces.clone(), Arc::clone(&linker));
         Ok(linker)
     }
@@ -307,25 +302,6 @@ impl Component {
             other => import.split_once('@').is_some_and(|(path, _)| path.ends_with(&format!("/{}", other.as_str()))),
         };
         self.0.imports.iter().find(named).map_or_else(|| interface.as_str().to_owned(), |import| shown(import, 256))
-    }
-}
-
-/// Adds what stands behind an interface. The match has no default, so that an interface without an implementation does
-/// not compile.
-fn link(linker: &mut Linker<State>, interface: Interface) -> wasmtime::Result<()> {
-    type Own = HasSelf<State>;
-    match interface {
-        Interface::PatchCollector => wit::patch_collector::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Snapshots => wit::snapshots::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Values => wit::values::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Settings => wit::settings::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Instance => wit::instance::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Log => wit::log::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Metrics => wit::metrics::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Clock => wit::clock::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Random => wit::random::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Review => wit::review::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Wasi => wasmtime_wasi::p2::add_to_linker_async(linker),
     }
 }
 

@@ -6,7 +6,7 @@ use barbless_domain::webhook::{AdmissionBinding, AdmissionRule, ConversionBindin
 use wasmtime::component::{ComponentType, Lift};
 
 wasmtime::component::bindgen!({
-    path: "../../wit",
+    path: "wit",
     world: "hook-component",
     imports: { default: trappable },
     exports: { default: async },

@@ -319,7 +319,7 @@ pub(crate) struct Evaluator {
 }
 
 impl Evaluator {
-    pub(crate) const COMPONENT: &'static [u8] = include_bytes!("../../jq/jq.wasm");
+    pub(crate) const COMPONENT: &'static [u8] = include_bytes!("../jq/jq.wasm");
 
     pub(crate) fn new(
         machine: &Arc<Machine>,

@@ -12,10 +12,10 @@ pub mod config;
 pub mod error;
 pub mod jq;
 
+mod capability;
 mod compile;
 mod component;
 mod contract;
-mod host;
 mod inspect;
 mod lane;
 mod machine;
@@ -23,7 +23,6 @@ mod outcome;
 mod prepared;
 mod state;
 mod text;
-mod wasi;
 
 pub use crate::compile::compile_main;
 pub use crate::component::{Component, Sandbox, World};

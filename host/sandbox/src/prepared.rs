@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::hook::Trigger;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, InstancePre, Lift, Lower, Resource};
 
+use crate::capability;
 use crate::component::Component;
 use crate::contract::{
     self, AssessResults, CheckResults, EnabledResults, ProjectResults, RunParams, RunResults, WitDecision,
@@ -165,29 +165,13 @@ impl Prepared {
             .await;
         let mut state = store.into_data();
         let usage = state.usage();
-        let (operations, wrong) = std::mem::take(&mut state.patches).read();
         let end = match returned {
-            Ok(Ok(())) => match wrong {
-                None => RunEnd::Ok,
-                Some(what) => RunEnd::BadOutput { what },
-            },
+            Ok(Ok(())) => RunEnd::Ok,
             Ok(Err(error)) => outcome::hook_error(error),
             Err(error) => outcome::failed(&error, &self.limits, state.panic.take()),
         };
-        let mut outcome = RunOutcome {
-            end,
-            operations,
-            values: state.values.take_changes(),
-            log: state.take_log(),
-            metrics: state.metrics.take(),
-            reply: state.reply.take(),
-            usage,
-        };
-        if let (RunEnd::Ok, Trigger::Review(review)) = (&outcome.end, &input.trigger)
-            && let Some(what) = review.misfit(&outcome)
-        {
-            outcome.end = RunEnd::BadOutput { what };
-        }
+        let mut outcome = RunOutcome::new(end, usage);
+        capability::record(&mut state, &mut outcome);
         outcome
     }
 
@@ -308,13 +292,5 @@ impl<T> CallOutcome<T> {
 }
 
 fn fault(what: &str) -> RunOutcome {
-    RunOutcome {
-        end: RunEnd::HostFault { what: what.to_owned() },
-        operations: Vec::new(),
-        values: Vec::new(),
-        log: Vec::new(),
-        metrics: Vec::new(),
-        reply: None,
-        usage: Usage::default(),
-    }
+    RunOutcome::new(RunEnd::HostFault { what: what.to_owned() }, Usage::default())
 }

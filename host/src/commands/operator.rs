@@ -29,7 +29,9 @@ pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
 fn allow_many_connections() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    // macOS has no hard limit, but rejects a soft limit above its OPEN_MAX.
+    let current = maximum.or(Some(10_240));
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
         tracing::warn!(%error, "the limit of open files stays as it is");
     }
 }

@@ -643,3 +643,12 @@ fn templates_read_what_hooks_may_see() {
     let Decision::Deny(denial) = allows(&app(), &grant, request) else { panic!("denied") };
     assert_eq!(denial.what, r#"read of v1 Secret "other""#);
 }
+
+#[test]
+fn a_grant_that_lists_no_interfaces_has_those_of_the_first_contract_only() {
+    let names: Vec<_> = Grant::with(Vec::new()).interfaces.iter().map(|it| it.as_str()).collect();
+    assert_eq!(
+        names.join(" "),
+        "patch-collector snapshots values settings instance log metrics clock random review wasi"
+    );
+}

@@ -1,6 +1,6 @@
 //! Decides what the outcome of a run leads to. The operator, `plan`, `test` and `replay` all use this one rule.
 
-use super::{Measurement, RunEnd, RunOutcome, ValuesChange};
+use super::{Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::event::Failure;
 use crate::operation::Operation;
 
@@ -18,6 +18,13 @@ pub struct RunEffects<'a> {
 }
 
 impl RunOutcome {
+    /// An outcome without any output.
+    #[must_use]
+    pub fn new(end: RunEnd, usage: Usage) -> Self {
+        let (operations, values, log, metrics, reply) = Default::default();
+        Self { end, operations, values, log, metrics, reply, usage }
+    }
+
     /// A successful run takes full effect. Of a failed run, only the operations marked `on_failure` are applied.
     #[must_use]
     pub fn effects(&self, hook: &str) -> RunEffects<'_> {
@@ -78,7 +85,7 @@ mod tests {
     use super::*;
     use crate::identity::ObjectRef;
     use crate::operation::Action;
-    use crate::run::{HookError, MetricKind, Usage};
+    use crate::run::{HookError, MetricKind};
 
     fn outcome(end: RunEnd) -> RunOutcome {
         let operation = |name: &str, on_failure| {

@@ -39,25 +39,17 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
     let input = Arc::new(input);
     let begun = Instant::now();
     let outcome = tokio::select! {
-                outcome = component.prepared.run(&input) => outcome,
-                // The store goes with the future; nothing of the run is kept but that it was.
-                () = stop.token.cancelled() => {
-                    let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
-                    let outcome = RunOutcome {
-                        end: RunEnd::Cancelled { why: stop.why().to_owned() },
-                        operations: Vec::new(),
-                        values: Vec::new(),
-                        log: Vec::new(),
-                        metrics: Vec::new(),
-    reply: None,
-                        usage: Usage { wall_us, ..Usage::default() },
-                    };
-                    let end = outcome.end.clone();
-                    let record = record(context, kept, &input, outline, end, outcome, Results::new());
-                    context.notice(Notice::Ran(record));
-                    return Answer::Cancelled;
-                }
-            };
+        outcome = component.prepared.run(&input) => outcome,
+        // The store goes with the future; nothing of the run is kept but that it was.
+        () = stop.token.cancelled() => {
+            let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
+            let end = RunEnd::Cancelled { why: stop.why().to_owned() };
+        let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
+            let record = record(context, kept, &input, outline, end, outcome, Results::new());
+            context.notice(Notice::Ran(record));
+            return Answer::Cancelled;
+        }
+    };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
     let (results, verdict) = settle(context, &package, hook, &outcome, stop).await;
     let end = match &verdict {

@@ -10,7 +10,7 @@ use crate::text::shown;
 const PANIC_BYTES: usize = 1024;
 
 wasmtime::component::bindgen!({
-    path: "../jq/wit",
+    path: "jq/wit",
     world: "jq",
     exports: { default: async },
 });

@@ -153,7 +153,7 @@ fn operations_are_bounded_in_number_and_bytes() {
     ends(&Guest::run(&endless(OPERATION)).text("object", object), "HookBadOutput: bad output: more than 10 operations");
     let large = format!("{object}{}", " ".repeat(1024));
     let large = Guest::run(OPERATION).text("object", &large);
-    ends(&large, "HookBadOutput: bad output: operation 0 (apply) has 1086 bytes");
+    ends(&large, "HookBadOutput: bad output: operation 1 (apply) has 1086 bytes");
     let medium = format!("{object}{}", " ".repeat(900));
     let medium = Guest::run(&format!("{OPERATION} ").repeat(5)).text("object", &medium);
     ends(&medium, "HookBadOutput: bad output: all operations together");

@@ -137,22 +137,22 @@ fn a_malformed_operation_spoils_the_run_and_is_named() {
     let patch = format!("local.get $patches {target} {{text}} i32.const 0 i32.const 0 i32.const 0 i32.const 0 call $");
     let deep = "[".repeat(200);
     for (call, text, expected) in [
-        (APPLY.replace("object", "text"), "{", "operation 1 (apply): the object is not valid JSON"),
-        (APPLY.replace("object", "text"), deep.as_str(), "operation 1 (apply): the object is not valid JSON"),
-        (APPLY.replace("object", "text"), "[]", "operation 1 (apply): the object is not a JSON object"),
-        (APPLY.replace("object", "text"), "{}", "operation 1 (apply): kind"),
-        (APPLY.replace("object", "text"), r#"{"apiVersion":"v1","kind":"Pod"}"#, "operation 1 (apply): metadata.name"),
+        (APPLY.replace("object", "text"), "{", "operation 2 (apply): the object is not valid JSON"),
+        (APPLY.replace("object", "text"), deep.as_str(), "operation 2 (apply): the object is not valid JSON"),
+        (APPLY.replace("object", "text"), "[]", "operation 2 (apply): the object is not a JSON object"),
+        (APPLY.replace("object", "text"), "{}", "operation 2 (apply): kind"),
+        (APPLY.replace("object", "text"), r#"{"apiVersion":"v1","kind":"Pod"}"#, "operation 2 (apply): metadata.name"),
         (
             APPLY.replace("object", "text"),
             r#"{"apiVersion":"/v1","kind":"Pod","metadata":{"name":"a"}}"#,
-            "operation 1 (apply): apiVersion",
+            "operation 2 (apply): apiVersion",
         ),
-        (format!("{patch}merge_patch"), "[1]", "operation 1 (merge-patch): the patch is not a JSON object"),
-        (format!("{patch}json_patch"), "{}", "operation 1 (json-patch): the patch is not a JSON array"),
-        (format!("{patch}json_patch"), "[1]", "operation 1 (json-patch): the patch is not a JSON array"),
-        (format!("{patch}jq_patch"), " ", "operation 1 (jq-patch): the jq program is empty"),
-        (format!("{patch}merge_patch").replace("{kind}", "{empty}"), "{}", "operation 1 (merge-patch): kind"),
-        (format!("{patch}merge_patch").replace("{name}", "{empty}"), "{}", "operation 1 (merge-patch): the name"),
+        (format!("{patch}merge_patch"), "[1]", "operation 2 (merge-patch): the patch is not a JSON object"),
+        (format!("{patch}json_patch"), "{}", "operation 2 (json-patch): the patch is not a JSON array"),
+        (format!("{patch}json_patch"), "[1]", "operation 2 (json-patch): the patch is not a JSON array"),
+        (format!("{patch}jq_patch"), " ", "operation 2 (jq-patch): the jq program is empty"),
+        (format!("{patch}merge_patch").replace("{kind}", "{empty}"), "{}", "operation 2 (merge-patch): kind"),
+        (format!("{patch}merge_patch").replace("{name}", "{empty}"), "{}", "operation 2 (merge-patch): the name"),
     ] {
         let guest = Guest::run(&format!("{APPLY} {call} {call}"))
             .text("object", OBJECT)

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use barbless_domain::run::ValuesChange;
 use serde_json::{Map, Value};
 use wasmtime::Result;
+use wasmtime::component::HasSelf;
 
+use super::Capability;
 use crate::contract::barbless::hooks::values as wit;
 use crate::outcome::Stop;
 use crate::state::State;
@@ -16,6 +18,11 @@ const DEPTH_MAX: usize = 127;
 const CHANGES_MAX: usize = 10_000;
 /// Bytes of all changes of one run, as a multiple of the limit of the document: a run may rewrite it a few times.
 const CHANGES_FACTOR: u64 = 8;
+
+pub(super) const CAPABILITY: Capability = Capability {
+    link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
+    record: |state, outcome| outcome.values = state.values.take_changes(),
+};
 
 /// The values document of a run.
 #[derive(Debug, Default)]

@@ -2,14 +2,31 @@
 
 use barbless_domain::hook::Trigger;
 use barbless_domain::limits::{STATUS_MESSAGE_BYTES, WEBHOOK_ANSWER_BYTES, WEBHOOK_WARNINGS};
+use barbless_domain::run::{RunEnd, RunOutcome};
 use barbless_domain::webhook::{Reply, Review};
 use serde_json::Value;
 use wasmtime::Result;
+use wasmtime::component::HasSelf;
 
-use crate::contract::barbless::hooks::review::{Allowed, Answer, Host};
+use super::Capability;
+use crate::contract::barbless::hooks::review::{self, Allowed, Answer, Host};
 use crate::outcome::Stop;
-use crate::state::State;
+use crate::state::{Access, State};
 use crate::text::shown;
+
+pub(super) const CAPABILITY: Capability =
+    Capability { link: |linker| review::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: record };
+
+/// Runs last: a webhook run must not leave operations or values behind.
+fn record(state: &mut State, outcome: &mut RunOutcome) {
+    outcome.reply = state.reply.take();
+    if let (RunEnd::Ok, Access::Run(input)) = (&outcome.end, &state.access)
+        && let Trigger::Review(review) = &input.trigger
+        && let Some(what) = review.misfit(outcome)
+    {
+        outcome.end = RunEnd::BadOutput { what };
+    }
+}
 
 impl State {
     fn review(&mut self, function: &'static str) -> Result<&Review, Stop> {

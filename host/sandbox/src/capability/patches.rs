@@ -2,15 +2,28 @@
 
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
 use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
+use barbless_domain::run::{RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;
-use wasmtime::component::Resource;
+use wasmtime::component::{HasSelf, Resource};
 
+use super::Capability;
 use crate::contract::barbless::hooks::patch_collector as wit;
 use crate::contract::handles::PatchCollector;
 use crate::outcome::Stop;
 use crate::state::State;
 use crate::text::shown;
+
+pub(super) const CAPABILITY: Capability =
+    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: record };
+
+fn record(state: &mut State, outcome: &mut RunOutcome) {
+    let (operations, malformed) = std::mem::take(&mut state.patches).read();
+    outcome.operations = operations;
+    if let (RunEnd::Ok, Some(what)) = (&outcome.end, malformed) {
+        outcome.end = RunEnd::BadOutput { what };
+    }
+}
 
 /// What was collected.
 #[derive(Debug, Default)]
@@ -80,8 +93,8 @@ impl State {
             return refuse(format!("more than {} operations", limits.operations));
         }
         if bytes > limits.operation_bytes {
-            let (index, max) = (patches.asked.len(), limits.operation_bytes);
-            return refuse(format!("operation {index} ({}) has {bytes} bytes, more than {max}", act.verb()));
+            let (number, max) = (patches.asked.len() + 1, limits.operation_bytes);
+            return refuse(format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()));
         }
         if patches.bytes.saturating_add(bytes) > limits.operations_bytes {
             return refuse(format!("all operations together have more than {} bytes", limits.operations_bytes));
@@ -168,15 +181,15 @@ impl wit::HostPatchCollector for State {
 
 impl Patches {
     /// Reads all operations: those that are well-formed, in order, and what is wrong with the first that is not.
-    pub(crate) fn read(self) -> (Vec<Operation>, Option<String>) {
+    fn read(self) -> (Vec<Operation>, Option<String>) {
         let mut wrong = None;
         let mut operations = Vec::with_capacity(self.asked.len());
-        for (index, asked) in self.asked.into_iter().enumerate() {
+        for (number, asked) in (1..).zip(self.asked) {
             let verb = asked.act.verb();
             match asked.read() {
                 Ok(operation) => operations.push(operation),
                 Err(what) => {
-                    wrong.get_or_insert_with(|| format!("operation {index} ({verb}): {what}"));
+                    wrong.get_or_insert_with(|| format!("operation {number} ({verb}): {what}"));
                 }
             }
         }

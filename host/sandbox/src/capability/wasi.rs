@@ -18,12 +18,17 @@ use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
 
-use crate::state::{Access, Log, State};
+use super::Capability;
+use super::log::Log;
+use crate::state::{Access, State};
 
 /// Bytes of one answer of a random function.
 const RANDOM_MAX: u64 = 4096;
 /// Bytes that a guest may write to a stream at once.
 const WRITE_MAX: usize = 64 * 1024;
+
+pub(super) const CAPABILITY: Capability =
+    Capability { link: wasmtime_wasi::p2::add_to_linker_async, record: |_, _| {} };
 
 /// What WASI needs for one call; made when the guest asks for it first.
 pub(crate) struct Wasi {

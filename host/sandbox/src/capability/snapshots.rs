@@ -5,8 +5,9 @@ use std::sync::Arc;
 use barbless_domain::run::{Snapshot, SnapshotItem, SnapshotState};
 use serde::Serialize;
 use wasmtime::Result;
-use wasmtime::component::Resource;
+use wasmtime::component::{HasSelf, Resource};
 
+use super::Capability;
 use crate::contract::barbless::hooks::snapshots;
 use crate::contract::handles::{ItemHandle, SnapshotHandle};
 use crate::outcome::Stop;
@@ -17,11 +18,25 @@ const INDEX_BITS: u32 = 22;
 const INDEX_MASK: u32 = (1 << INDEX_BITS) - 1;
 const OPENED_MAX: usize = 1 << (32 - INDEX_BITS);
 
+pub(super) const CAPABILITY: Capability = Capability {
+    link: |linker| snapshots::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
+    record: |_, _| {},
+};
+
+/// The snapshots that a call has opened.
+#[derive(Debug, Default)]
+pub(crate) struct Snapshots {
+    /// The objects of the changes that led to the run, once the guest has asked for them.
+    changed: Option<Arc<Snapshot>>,
+    /// By the number of their handles.
+    opened: Vec<Arc<Snapshot>>,
+}
+
 impl State {
     fn snapshot(&self, handle: u32) -> Result<&Arc<Snapshot>> {
         let index = usize::try_from(handle)?;
         // The engine has checked that the guest owns the handle; this is for the case that it is wrong.
-        Ok(self.opened.get(index).ok_or_else(|| Stop::Denied("unknown snapshot".to_owned()))?)
+        Ok(self.snapshots.opened.get(index).ok_or_else(|| Stop::Denied("unknown snapshot".to_owned()))?)
     }
 
     fn item(&mut self, function: &'static str, handle: &Resource<ItemHandle>) -> Result<&SnapshotItem> {
@@ -84,21 +99,21 @@ impl snapshots::Host for State {
     fn changed(&mut self) -> Result<Resource<SnapshotHandle>> {
         let input = Arc::clone(self.run("snapshots.changed")?);
         // Made once: every call would otherwise take the place of another snapshot.
-        let snapshot = Arc::clone(self.changed.get_or_insert_with(|| Arc::new(input.changed())));
+        let snapshot = Arc::clone(self.snapshots.changed.get_or_insert_with(|| Arc::new(input.changed())));
         self.open_snapshot(snapshot)
     }
 }
 
 impl State {
     fn open_snapshot(&mut self, snapshot: Arc<Snapshot>) -> Result<Resource<SnapshotHandle>> {
-        let index = match self.opened.iter().position(|opened| Arc::ptr_eq(opened, &snapshot)) {
+        let index = match self.snapshots.opened.iter().position(|opened| Arc::ptr_eq(opened, &snapshot)) {
             Some(index) => index,
-            None if self.opened.len() >= OPENED_MAX => {
+            None if self.snapshots.opened.len() >= OPENED_MAX => {
                 return Err(Stop::Denied(format!("more than {OPENED_MAX} snapshots opened")).into());
             }
             None => {
-                self.opened.push(snapshot);
-                self.opened.len() - 1
+                self.snapshots.opened.push(snapshot);
+                self.snapshots.opened.len() - 1
             }
         };
         self.take_handle()?;

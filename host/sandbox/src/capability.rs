@@ -1,0 +1,67 @@
+//! The imports of a component. Each interface is one module that holds its host functions, their checks and limits, and
+//! what it records of a run. See `docs/internals/adding-a-capability.md`.
+
+use std::collections::BTreeSet;
+
+use barbless_domain::grant::Interface;
+use barbless_domain::run::RunOutcome;
+use wasmtime::component::{HasSelf, Linker};
+
+use crate::contract::barbless::hooks::types;
+use crate::state::State;
+
+mod clock;
+mod instance;
+pub(crate) mod log;
+pub(crate) mod metrics;
+pub(crate) mod patches;
+mod random;
+mod review;
+mod settings;
+pub(crate) mod snapshots;
+pub(crate) mod values;
+pub(crate) mod wasi;
+
+/// What the sandbox needs to know of a capability.
+struct Capability {
+    /// Adds its host functions to a linker.
+    link: fn(&mut Linker<State>) -> wasmtime::Result<()>,
+    /// Moves what it collected during a run into the outcome.
+    record: fn(&mut State, &mut RunOutcome),
+}
+
+/// The match has no default, so an interface without an implementation does not compile.
+fn of(interface: Interface) -> Capability {
+    match interface {
+        Interface::PatchCollector => patches::CAPABILITY,
+        Interface::Snapshots => snapshots::CAPABILITY,
+        Interface::Values => values::CAPABILITY,
+        Interface::Settings => settings::CAPABILITY,
+        Interface::Instance => instance::CAPABILITY,
+        Interface::Log => log::CAPABILITY,
+        Interface::Metrics => metrics::CAPABILITY,
+        Interface::Clock => clock::CAPABILITY,
+        Interface::Random => random::CAPABILITY,
+        Interface::Review => review::CAPABILITY,
+        Interface::Wasi => wasi::CAPABILITY,
+    }
+}
+
+impl types::Host for State {}
+
+/// A linker that has these interfaces and no other.
+pub(crate) fn linker(engine: &wasmtime::Engine, interfaces: &BTreeSet<Interface>) -> wasmtime::Result<Linker<State>> {
+    let mut linker = Linker::new(engine);
+    types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
+    for &interface in interfaces {
+        (of(interface).link)(&mut linker)?;
+    }
+    Ok(linker)
+}
+
+/// Completes the outcome of a run, in the order of [`Interface::ALL`].
+pub(crate) fn record(state: &mut State, outcome: &mut RunOutcome) {
+    for interface in Interface::ALL {
+        (of(interface).record)(state, outcome);
+    }
+}
