@@ -54,7 +54,7 @@ impl Trust {
         let mut grant = Grant::with(needs::as_requested(requested, self.across_namespaces));
         grant.permissions.extend_from_slice(&self.permissions);
         if let Some(interfaces) = &self.interfaces {
-            grant.interfaces.retain(|it| *it == Interface::PatchCollector || interfaces.contains(it));
+            grant.set_interfaces(interfaces);
         }
         grant
     }
@@ -130,8 +130,8 @@ impl Configuration {
             if rule.packages.is_empty() && rule.modules.is_empty() {
                 reading.refuse(&format!("/grants/{index}"), &"must name `packages` or `modules`");
             } else if of_applications && !rule.modules.is_empty() {
-                let why =
-                    "does not go with `packages`, `repositories` or `namespaces`: give modules a rule of their own";
+                let why = "cannot be combined with `packages`, `repositories` or `namespaces`: give modules a rule of \
+                     their own";
                 reading.refuse(&format!("/grants/{index}/modules"), &why);
             }
             grants.push(rule);
