@@ -83,6 +83,12 @@ pub enum Command {
     Devcluster(Devcluster),
     /// Print the custom resource definitions of the host as YAML.
     Crds,
+    /// Print a shell completion script.
+    #[command(after_help = "Example, for ~/.bashrc: source <(barbless completions bash)")]
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
     /// Compiles a component from standard input to standard output: the child process of the sandbox.
     #[command(hide = true)]
     CompileComponent,

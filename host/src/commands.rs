@@ -8,6 +8,7 @@ use crate::cli::{Cli, Command};
 use crate::telemetry;
 
 mod build;
+mod completions;
 mod crds;
 mod debug;
 pub(crate) mod dev;
@@ -47,6 +48,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Logs(args) => runs::logs(&args),
         Command::Replay(args) => runtime()?.block_on(replay::command(&args)),
         Command::Inspect(args) => runtime()?.block_on(inspect::command(&args)),
+        Command::Completions { shell } => completions::command(shell),
         Command::Crds => crds::command(),
         Command::CompileComponent => Err(Report::new("InternalError", "the compiler is started before anything else")),
     }

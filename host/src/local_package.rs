@@ -61,10 +61,7 @@ pub(crate) fn build_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
         return Ok(());
     }
     ui.heading("building hooks");
-    let target = std::env::var_os("BARBLESS_GUEST_TARGET_DIR").map(std::path::PathBuf::from);
-    for built in build::build_package(package, &build::Options { target_dir: target, ..build::Options::default() })
-        .map_err(|error| build_report(&error))?
-    {
+    for built in build::build_package(package, &build_options()).map_err(|error| build_report(&error))? {
         let how = if built.skipped { "up to date".to_owned() } else { format!("{:.1} s", built.seconds) };
         ui.heading(&format!("├─ {} ({} bytes, {how})", built.component.display(), built.bytes));
     }
@@ -228,3 +225,8 @@ pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
 
 /// Of the modules, as that operator names it.
 pub(super) const MODULES_NAMESPACE: &str = "barbless-system-modules";
+
+/// How commands other than `build` build hooks.
+pub(crate) fn build_options() -> build::Options {
+    build::Options { target_dir: std::env::var_os("BARBLESS_GUEST_TARGET_DIR").map(Into::into), ..Default::default() }
+}

@@ -12,6 +12,7 @@ use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, fmt};
 
 use crate::cli::{Cli, Command};
+use crate::released::LOG_TARGETS;
 
 mod json;
 mod otlp;
@@ -56,7 +57,7 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     let format = cli.log_format.unwrap_or(if is_operator && !is_terminal { LogFormat::Json } else { LogFormat::Text });
     let filter = cli.log_level.as_deref().unwrap_or(if is_operator { OPERATOR_FILTER } else { COMMAND_FILTER });
     let quiet = if filter.contains("kube") { "" } else { QUIET_KUBE };
-    let filter = EnvFilter::try_new(format!("{quiet}{filter},{SPANS}=off")).map_err(|error| {
+    let filter = EnvFilter::try_new(format!("{quiet}{},{SPANS}=off", with_moved_targets(filter))).map_err(|error| {
         Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
             .exit(Exit::Usage)
@@ -90,4 +91,24 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
         tracing::warn!(error, "traces are not exported");
         None
     })))
+}
+
+/// Repeats each directive that names a released module path for the modules that log in its place.
+fn with_moved_targets(filter: &str) -> String {
+    let moved = filter.split(',').flat_map(|directive| {
+        LOG_TARGETS.iter().filter_map(|(old, new)| Some((directive.trim().strip_prefix(old)?, *new)))
+    });
+    let added = moved.flat_map(|(rest, targets)| targets.iter().map(move |target| format!(",{target}{rest}")));
+    std::iter::once(filter.to_owned()).chain(added).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_filter_that_names_a_released_module_still_selects_its_logs() {
+        assert_eq!(
+            super::with_moved_targets("warn,barbless::driver::release=debug,barbless::hook=off"),
+            "warn,barbless::driver::release=debug,barbless::hook=off,barbless_engine::reconciler::release=debug"
+        );
+    }
 }

@@ -77,8 +77,8 @@ impl Ui {
                 self.line(&format!("├─ ✗ {what}: [{}] {}", failure.reason, lines.next().unwrap_or_default()));
                 // The mark in front keeps them from looking like lines of their own.
                 lines.for_each(|line| self.line(&format!("│    {line}")));
-                if let Some(hint) = &failure.hint {
-                    self.line(&format!("│    help: {hint}"));
+                for (index, line) in failure.hint.iter().flat_map(|hint| hint.lines()).enumerate() {
+                    self.line(&format!("│    {:<6}{line}", if index == 0 { "help:" } else { "" }));
                 }
             }
             Notice::Ran(record) => self.run(record),

@@ -8,6 +8,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
+#[path = "architecture/cycles.rs"]
+mod cycles;
+
 /// One member of the workspace.
 struct Member {
     name: String,
@@ -198,6 +201,28 @@ fn crates_know_only_those_that_the_design_allows() {
         ("barbless-template", &["barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
         ("barbless-devcluster", &["barbless-goregex", "barbless-yaml"]),
+        (
+            "barbless-engine",
+            &[
+                "barbless-cluster",
+                "barbless-domain",
+                "barbless-health",
+                "barbless-sandbox",
+                "barbless-template",
+                "barbless-yaml",
+            ],
+        ),
+        (
+            "barbless-operator",
+            &[
+                "barbless-cluster",
+                "barbless-domain",
+                "barbless-engine",
+                "barbless-health",
+                "barbless-sandbox",
+                "barbless-yaml",
+            ],
+        ),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
     ]);
@@ -228,10 +253,10 @@ fn crates_know_only_those_that_the_design_allows() {
 fn heavy_dependencies_stay_in_their_crates() {
     let rules: [(&str, &[&str]); 6] = [
         ("wasmtime", &["barbless-sandbox"]),
-        ("kube", &["barbless-cluster", "barbless"]),
+        ("kube", &["barbless-cluster", "barbless-engine", "barbless-operator", "barbless"]),
         ("k8s-openapi", &["barbless-cluster", "barbless"]),
-        ("axum", &["barbless", "barbless-devcluster"]),
-        ("clap", &["barbless"]),
+        ("axum", &["barbless", "barbless-engine", "barbless-operator", "barbless-devcluster"]),
+        ("clap", &["barbless", "barbless-engine", "barbless-operator"]),
         ("anyhow", &["barbless"]),
     ];
     // kube-cel evaluates expressions of schemas and knows no cluster.

@@ -8,6 +8,7 @@ mod bad_packages;
 mod charts;
 mod cli;
 mod compat;
+mod completions;
 mod deckhouse;
 mod fixtures;
 mod health;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use barbless::bundle;
 use barbless::driver::instance::{Bundles, Grants};
-use barbless::plan::{Change, Document, Wish, foresee};
+use barbless::plan::{Change, Document, PlanRequest, foresee};
 use barbless::report::Exit;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
@@ -32,9 +32,9 @@ impl Bundles for One {
     }
 }
 
-pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: Value) -> Wish {
+pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: Value) -> PlanRequest {
     let package = Package::load(source.clone()).unwrap();
-    Wish {
+    PlanRequest {
         id: ApplicationId::new(world.namespace(), name).unwrap(),
         package: package.manifest.name.clone(),
         version: package.manifest.version.to_string(),
@@ -53,7 +53,7 @@ pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: 
 }
 
 /// Makes a plan, and proves that nothing was written for it.
-async fn plan(world: &World, wish: &Wish) -> Document {
+async fn plan(world: &World, wish: &PlanRequest) -> Document {
     world.quiet().await;
     world.api.clear_journal();
     let client = world.cluster.client().clone();
@@ -145,7 +145,8 @@ async fn a_dropped_object_is_deleted_and_somebody_elses_field_is_a_conflict() {
 
     let rules = json!([{"object": "ConfigMap/plain-config", "field": ".data", "do": "take"}]);
     let rules = barbless_domain::release::conflict::rules(&rules).unwrap();
-    let document = plan(&world, &Wish { rules, ..wish(&world, "plain", &configured(), json!({"replicas": 3})) }).await;
+    let document =
+        plan(&world, &PlanRequest { rules, ..wish(&world, "plain", &configured(), json!({"replicas": 3})) }).await;
     assert_eq!((document.objects[0].change, document.exit()), (Change::Change, Exit::Difference));
     assert_eq!(document.objects[0].fields[0].settlement, "taken");
 }
@@ -157,7 +158,8 @@ async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
     let source = bundle::read(&root().join("examples/miniflux")).unwrap();
     let settings = json!({"adminName": "reader"});
     // The password that this plan makes is in the values, in a Secret of a hook and in one of the release.
-    let shown = plan(&world, &Wish { show_secrets: true, ..wish(&world, "miniflux", &source, settings.clone()) }).await;
+    let shown =
+        plan(&world, &PlanRequest { show_secrets: true, ..wish(&world, "miniflux", &source, settings.clone()) }).await;
     let shown = serde_json::to_value(&shown).unwrap();
     let values = shown.pointer("/hooks").unwrap().to_string();
     let secret =
@@ -205,7 +207,7 @@ async fn what_is_not_granted_is_told_and_the_rest_is_foreseen() {
     let mut permissions = Package::load(source.clone()).unwrap().manifest.permissions.clone();
     permissions.retain(|permission| !permission.names.iter().flatten().any(|name| name == "d8a-*-credentials"));
     let grants = Grants::Fixed(Grant::with(permissions));
-    let document = plan(&world, &Wish { grants, ..wish(&world, "miniflux", &source, nothing()) }).await;
+    let document = plan(&world, &PlanRequest { grants, ..wish(&world, "miniflux", &source, nothing()) }).await;
     let hook = document.hooks.iter().find(|hook| hook.hook == "credentials").unwrap();
     let denied = hook.operations[0].denied.as_ref().unwrap();
     assert_eq!(denied.reason, "NotGranted");
@@ -250,7 +252,7 @@ async fn a_release_of_helm_is_told_before_anything_is_planned() {
     let own = wish(&world, "r", &configured(), json!({}));
     let refused = foresee(client, world.services.sandbox.clone(), &own).await.unwrap_err();
     assert_eq!(refused.code, "ReleaseOfHelm");
-    let taking = Wish { take_over: true, ..wish(&world, "r", &configured(), json!({})) };
+    let taking = PlanRequest { take_over: true, ..wish(&world, "r", &configured(), json!({})) };
     assert_eq!(plan(&world, &taking).await.problems.len(), 0);
 }
 

@@ -1,4 +1,4 @@
-//! Talks to the Kubernetes API; the only crate that knows kube.
+//! Talks to the Kubernetes API.
 //!
 //! It performs what `barbless-domain` decided: a hook's operation, a release plan, a watch, the removal of an
 //! application. It decides nothing about what happens next. Objects are `serde_json::Value`; no type of kube is in a
@@ -29,13 +29,13 @@ mod preview;
 mod record;
 mod release;
 mod request;
+mod retry;
 mod review;
 mod served;
-mod steady;
-mod trace;
 mod trust;
 mod watch;
 mod webhooks;
+mod write_recovery;
 
 #[cfg(test)]
 mod tests;
@@ -52,7 +52,7 @@ pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure};
-pub use preview::{Foreseen, ForeseenOperation, Outlook, Role, SettledField, harmless};
+pub use preview::{Foreseen, ForeseenOperation, PlannedChange, Role, SettledField, harmless};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SuspendedRelease, adopt_fields, helm_marks,
@@ -84,7 +84,7 @@ struct Inner {
     plain: kube::Client,
     /// The client of watches, from its first use on.
     watches: OnceLock<kube::Client>,
-    patience: watch::Patience,
+    patience: watch::WatchTimeouts,
     discovery: discovery::Discovery,
     hubs: watch::Hubs,
 }
@@ -93,16 +93,16 @@ impl Cluster {
     /// Makes a connection of a client.
     #[must_use]
     pub fn new(client: kube::Client) -> Self {
-        Self::with_patience(client, watch::Patience::default())
+        Self::with_patience(client, watch::WatchTimeouts::default())
     }
 
-    pub(crate) fn with_patience(client: kube::Client, patience: watch::Patience) -> Self {
+    pub(crate) fn with_patience(client: kube::Client, patience: watch::WatchTimeouts) -> Self {
         Self {
             host: None,
             application_uid: None,
             verified_hooks: None,
             inner: Arc::new(Inner {
-                client: steady::steady(&client),
+                client: retry::with_retries(&client),
                 plain: client,
                 watches: OnceLock::new(),
                 patience,
@@ -149,3 +149,6 @@ impl std::fmt::Debug for Cluster {
         f.debug_struct("Cluster").finish_non_exhaustive()
     }
 }
+
+/// The former name of [`PlannedChange`].
+pub use self::PlannedChange as Outlook;

@@ -18,7 +18,7 @@ use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
 use crate::request::{Target, label, metadata};
-use crate::trace::Written;
+use crate::write_recovery::Written;
 
 mod jq;
 mod patch;

@@ -101,7 +101,7 @@ pub enum Role {
 
 /// What becomes of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outlook {
+pub enum PlannedChange {
     /// It is made.
     Created,
     /// It is changed, if what it is before and after says so.
@@ -150,7 +150,7 @@ pub struct Foreseen {
     /// What will be, as the API server says; what was rendered, if it could not be asked.
     pub after: Option<Value>,
     /// What becomes of it.
-    pub outlook: Outlook,
+    pub outlook: PlannedChange,
     /// Fields of other managers.
     pub fields: Vec<SettledField>,
 }
@@ -275,7 +275,7 @@ impl Look<'_> {
             source: source.clone(),
             before: None,
             after: Some(object.clone()),
-            outlook: Outlook::Created,
+            outlook: PlannedChange::Created,
             fields: Vec::new(),
         };
         let (resource, live) = match self.live(target).await? {
@@ -303,7 +303,7 @@ impl Look<'_> {
                 && let Err(error) = check_definition(&live, object)
             {
                 let message = format!("{target} is not upgraded: {error}");
-                seen.outlook = Outlook::Refused { reason: "UnsafeDefinition".to_owned(), message };
+                seen.outlook = PlannedChange::Refused { reason: "UnsafeDefinition".to_owned(), message };
                 return Ok(seen);
             }
             seen.before = Some(live);
@@ -340,7 +340,7 @@ impl Look<'_> {
         let strategy = strategy
             .map(|field| (field, std::mem::replace(&mut object["spec"][field], json!({"type": "RollingUpdate"}))));
         let mut seen = self.apply(at, &object, seen).await?;
-        if let (Some(live), Some(after), Outlook::Applied) = (&seen.before, &mut seen.after, &seen.outlook) {
+        if let (Some(live), Some(after), PlannedChange::Applied) = (&seen.before, &mut seen.after, &seen.outlook) {
             if let Some((field, wanted)) = strategy {
                 after["spec"][field] = wanted;
             }
@@ -360,7 +360,7 @@ impl Look<'_> {
         for _ in 0..SETTLE_ROUNDS {
             let error = match self.cluster.apply_in(at, None, MANAGER, force, &object).await {
                 Ok(after) => {
-                    seen.outlook = if seen.before.is_some() { Outlook::Applied } else { Outlook::Created };
+                    seen.outlook = if seen.before.is_some() { PlannedChange::Applied } else { PlannedChange::Created };
                     // What is made is shown as it was written; what is changed, as the API server will have it.
                     if seen.before.is_some() {
                         seen.after = Some(after);
@@ -401,7 +401,7 @@ impl Look<'_> {
                 Settled::Open(_) => break,
             }
         }
-        seen.outlook = Outlook::Conflict;
+        seen.outlook = PlannedChange::Conflict;
         Ok(seen)
     }
 
@@ -423,13 +423,13 @@ impl Look<'_> {
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
                 let may = seen.role == Role::Object && (asked || is_job(target));
                 match may && !directives.resource_policies.contains(&ResourcePolicy::SkipRecreate) {
-                    true => Outlook::Recreated("it cannot be changed in this way".to_owned()),
-                    false => Outlook::Refused { reason: "ImmutableField".to_owned(), message: error.chain() },
+                    true => PlannedChange::Recreated("it cannot be changed in this way".to_owned()),
+                    false => PlannedChange::Refused { reason: "ImmutableField".to_owned(), message: error.chain() },
                 }
             }
             // A dry run does not make the namespace that an earlier step makes.
             error if seen.before.is_none() && error.code() == Some(404) && !target.namespace.is_empty() => {
-                Outlook::Untried(format!("namespace {:?} does not exist yet", target.namespace))
+                PlannedChange::Untried(format!("namespace {:?} does not exist yet", target.namespace))
             }
             error => refused(&error),
         };
@@ -449,7 +449,7 @@ impl Look<'_> {
             source: object.source,
             before: None,
             after: Some(object.object),
-            outlook: Outlook::Created,
+            outlook: PlannedChange::Created,
             fields: Vec::new(),
         };
         match self.live(&hook.target).await? {
@@ -457,7 +457,8 @@ impl Look<'_> {
                 if let Some(owner) = foreign_owner(self.application, &hook.target, &live, of_helm) {
                     seen.outlook = not_ours(&hook.target, &owner);
                 } else {
-                    seen.outlook = Outlook::Recreated("the object from an earlier run is deleted first".to_owned());
+                    seen.outlook =
+                        PlannedChange::Recreated("the object from an earlier run is deleted first".to_owned());
                 }
                 seen.before = Some(live);
             }
@@ -476,19 +477,19 @@ impl Look<'_> {
             source: String::new(),
             before: None,
             after: None,
-            outlook: Outlook::Deleted,
+            outlook: PlannedChange::Deleted,
             fields: Vec::new(),
         };
-        let gone = |why: &str| Outlook::Left(why.to_owned());
+        let gone = |why: &str| PlannedChange::Left(why.to_owned());
         match self.live(target).await? {
             Live::Found(resource, live) => {
                 if let Some(why) = (Target { resource: &resource, object: target }).misplaced() {
                     return Ok(Foreseen { outlook: gone(why), ..seen });
                 }
                 if let Some(owner) = owner_before_deletion(self.application, target, &live) {
-                    seen.outlook = Outlook::Left(format!("it belongs to {owner}"));
+                    seen.outlook = PlannedChange::Left(format!("it belongs to {owner}"));
                 } else if is_kept(&live) {
-                    seen.outlook = Outlook::Left("its resource policy keeps it".to_owned());
+                    seen.outlook = PlannedChange::Left("its resource policy keeps it".to_owned());
                 }
                 seen.before = Some(live);
             }
@@ -500,7 +501,11 @@ impl Look<'_> {
 
     async fn kept(&self, target: &ObjectRef) -> Result<Foreseen, Error> {
         let seen = self.dropped(target).await?;
-        Ok(Foreseen { role: Role::Kept, outlook: Outlook::Left(why_kept(self.application, target).to_owned()), ..seen })
+        Ok(Foreseen {
+            role: Role::Kept,
+            outlook: PlannedChange::Left(why_kept(self.application, target).to_owned()),
+            ..seen
+        })
     }
 
     fn is_defined(&self, target: &ObjectRef) -> bool {
@@ -509,27 +514,27 @@ impl Look<'_> {
 }
 
 /// What the annotations of an object say about it, whatever the API server would say.
-fn by_policy(target: &ObjectRef, object: &Value, exists: bool) -> Option<Outlook> {
+fn by_policy(target: &ObjectRef, object: &Value, exists: bool) -> Option<PlannedChange> {
     let directives = Directives::of(object);
     let policies = &directives.resource_policies;
     let anew = directives.delete_policies.contains(&DeletePolicy::BeforeHookCreation)
         && !policies.contains(&ResourcePolicy::SkipRecreate)
         && target.gvk.kind != "CustomResourceDefinition";
-    let left = |what: &str| Some(Outlook::Left(format!("its resource policy says that it is not {what}")));
+    let left = |what: &str| Some(PlannedChange::Left(format!("its resource policy says that it is not {what}")));
     match exists {
         false if policies.contains(&ResourcePolicy::SkipCreate) => left("created"),
         true if policies.contains(&ResourcePolicy::SkipUpdate) => left("changed"),
-        true if anew => Some(Outlook::Recreated("its delete policy says so".to_owned())),
+        true if anew => Some(PlannedChange::Recreated("its delete policy says so".to_owned())),
         _ => None,
     }
 }
 
-fn refused(error: &Error) -> Outlook {
-    Outlook::Refused { reason: error.reason().to_owned(), message: error.chain() }
+fn refused(error: &Error) -> PlannedChange {
+    PlannedChange::Refused { reason: error.reason().to_owned(), message: error.chain() }
 }
 
-fn not_ours(target: &ObjectRef, owner: &str) -> Outlook {
-    Outlook::Refused {
+fn not_ours(target: &ObjectRef, owner: &str) -> PlannedChange {
+    PlannedChange::Refused {
         reason: "ObjectNotOwned".to_owned(),
         message: format!("{target} already exists and is not managed by this release: {owner}"),
     }

@@ -42,7 +42,7 @@ pub use executor::{Applied, Removed};
 pub(crate) use ownership::{claimed_by, foreign_owner, must_be_ours, owner_before_deletion, with_creator};
 pub use pods::PodTrouble;
 
-use deploy::Chronicle;
+use deploy::ReleaseRecorder;
 use waiter::{Ask, Goal};
 
 /// Says how far an object is.
@@ -438,7 +438,7 @@ struct Run<'a> {
     /// Rules of the operator, then of the authors.
     rules: Vec<Rule>,
     /// The record of the release.
-    chronicle: Chronicle,
+    chronicle: ReleaseRecorder,
     /// Set once the record knows that objects are removed.
     removal: OnceCell<()>,
 }

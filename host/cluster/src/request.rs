@@ -17,8 +17,8 @@ use crate::Cluster;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{LISTS_ANEW, PAGE, PAGES_MAX, REQUEST_WAIT};
-use crate::steady::Doubt;
-use crate::trace;
+use crate::retry::MaybeApplied;
+use crate::write_recovery;
 
 /// Which collection a request goes to, and what it is called in messages.
 pub(crate) struct Target<'a> {
@@ -88,7 +88,7 @@ impl Cluster {
             object: object.to_string(),
             why: crate::error::chain(&error),
         })?;
-        let doubt = Doubt::default();
+        let doubt = MaybeApplied::default();
         request.extensions_mut().insert(doubt.clone());
         let answer = answered(action, object, self.client().request(request)).await;
         answer.map_err(|error| error.doubted(doubt.is_set()))
@@ -219,7 +219,7 @@ impl Cluster {
         match self.send(ACTION, target.object, request).await {
             Err(error) if error.is_already_exists() && error.is_in_doubt() => {
                 let live = self.get_in(target).await?;
-                live.filter(|live| trace::is_made_of(live, object, manager)).ok_or(error)
+                live.filter(|live| write_recovery::is_made_of(live, object, manager)).ok_or(error)
             }
             created => created,
         }

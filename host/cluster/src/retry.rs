@@ -5,7 +5,7 @@
 //! what became of the request (500, 502, 504, a connection that broke): every request of this crate may be sent twice. A read
 //! changes nothing; an apply or a merge says how things are to be; a replacement names the version that it replaces; a
 //! deletion names the uid; a creation finds that the object exists. What the second answer then means only the caller can
-//! tell, so [`Doubt`] tells the caller that there was an unanswered first.
+//! tell, so [`MaybeApplied`] tells the caller that there was an unanswered first.
 //!
 //! The client library has a policy of its own for 429, 503 and 504 in what it makes of a kubeconfig. It neither asks again
 //! after a broken connection nor tells of it, so where a cluster is made of a kubeconfig it is turned off.
@@ -24,9 +24,9 @@ use crate::limits::{ASKED_AGAIN, RETRY_AFTER_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX};
 
 /// Part of a request: set once an attempt of it may have been carried out without an answer.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Doubt(Arc<AtomicBool>);
+pub(crate) struct MaybeApplied(Arc<AtomicBool>);
 
-impl Doubt {
+impl MaybeApplied {
     pub(crate) fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -56,7 +56,7 @@ impl Meaning {
 }
 
 /// The same client. A watch passes: who watches goes on by themselves.
-pub(crate) fn steady(client: &kube::Client) -> kube::Client {
+pub(crate) fn with_retries(client: &kube::Client) -> kube::Client {
     let inner = client.clone();
     let service = tower::service_fn(move |request: Request<Body>| ask(inner.clone(), request));
     kube::Client::new(service, client.default_namespace())
@@ -80,7 +80,7 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
         let answer = once(&client, Request::from_parts(parts.clone(), Body::from(body.to_vec()))).await;
         let meaning = answer.as_ref().map_or(Meaning::Unknown, Meaning::of);
         if meaning == Meaning::Unknown
-            && let Some(doubt) = parts.extensions.get::<Doubt>()
+            && let Some(doubt) = parts.extensions.get::<MaybeApplied>()
         {
             doubt.0.store(true, Ordering::Relaxed);
         }

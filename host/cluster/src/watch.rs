@@ -27,13 +27,13 @@ use crate::error::{Error, chain};
 use crate::limits::{PAGE, UNSERVED_PAUSE, UNSERVED_PAUSE_MAX, WATCH_PAUSE, WATCH_PAUSE_MAX, WATCH_WELL};
 
 mod namespaces;
-mod patience;
 mod shared;
+mod timeouts;
 
-pub(crate) use patience::Patience;
 pub(crate) use shared::Hubs;
+pub(crate) use timeouts::WatchTimeouts;
 
-use patience::Unanswered;
+use timeouts::Unanswered;
 
 /// A selection of objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,7 +110,7 @@ enum State {
 impl Cluster {
     /// The client of watches.
     pub(crate) fn watch_client(&self) -> &kube::Client {
-        self.inner.watches.get_or_init(|| patience::patient(&self.inner.plain, self.inner.patience))
+        self.inner.watches.get_or_init(|| timeouts::patient(&self.inner.plain, self.inner.patience))
     }
 
     /// Watches a selection.

@@ -47,7 +47,7 @@
 //!
 //! [`DevCluster::journal`] tells what clients asked, in order; [`DevCluster::inject`] makes requests fail or hang, for
 //! example as if the client had been killed at the nth write ([`Fault::killed_after`]); [`DevCluster::gate`] does so for one
-//! client among several. [`Weather`] does by chance, from a seed, what faults do by script. [`Config::second`] shortens
+//! client among several. [`FaultInjector`] does by chance, from a seed, what faults do by script. [`Config::second`] shortens
 //! deadlines.
 
 #![cfg_attr(test, allow(clippy::needless_pass_by_value, reason = "tables of literals read better by value"))]
@@ -77,9 +77,9 @@ pub use controllers::{Kubelet, Pace, Step, Surroundings, Written};
 pub use registry::Propagation;
 pub use server::{
     fault::{Effect, Fault, Gate, Scope},
+    fault_injector::{AnswerLost, FaultInjector, FaultKind, FaultRates, IN_A_ROW, InjectedFault},
     journal::{PatchKind, Request},
     relay::Relay,
-    weather::{AnswerLost, Blow, IN_A_ROW, Odds, Struck, Weather},
 };
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -397,6 +397,15 @@ impl Server {
         }
     }
 }
+
+/// The former name of [`FaultInjector`].
+pub use self::FaultInjector as Weather;
+/// The former name of [`FaultKind`].
+pub use self::FaultKind as Blow;
+/// The former name of [`FaultRates`].
+pub use self::FaultRates as Odds;
+/// The former name of [`InjectedFault`].
+pub use self::InjectedFault as Struck;
 
 #[cfg(test)]
 mod tests;

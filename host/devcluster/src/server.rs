@@ -8,6 +8,7 @@ mod admitted;
 mod body;
 mod discovery;
 pub(crate) mod fault;
+pub(crate) mod fault_injector;
 pub(crate) mod journal;
 mod logs;
 mod openapi;
@@ -19,7 +20,6 @@ mod swagger;
 mod table;
 pub(crate) mod tls;
 mod watch;
-pub(crate) mod weather;
 mod write;
 
 use std::{
@@ -128,7 +128,7 @@ async fn handle(State(shared): State<Arc<Shared>>, request: Request) -> Response
     let user = shared.authority.identify(&shared.registry, &parts.headers, origin);
     let mut call = Call { shared, stopping, method: parts.method, headers: parts.headers, query, number: 0, user };
     call.number = call.open(&path, parts.uri.path(), dry_run, &gate.name);
-    if parts.extensions.get::<weather::AnswerLost>().is_some() {
+    if parts.extensions.get::<fault_injector::AnswerLost>().is_some() {
         call.note(|request| request.lost = true);
     }
     let address = parts.uri.path();

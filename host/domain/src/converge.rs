@@ -40,7 +40,7 @@ pub use task::{Phase, QueueId, Reason, Task};
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// What is wanted of these modules changed. It is the first input, with all of them and the global hooks.
-    Configured(Vec<(ModuleId, Wish)>),
+    Configured(Vec<(ModuleId, DesiredState)>),
     /// A module tells something.
     Signal(ModuleId, Signal),
     /// The global values as they are now. They come before each signal of the global hooks.
@@ -57,7 +57,7 @@ pub enum Input {
 
 /// What is wanted of a module.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Wish {
+pub struct DesiredState {
     /// `spec.enabled` of its ModuleConfig.
     pub enabled: Option<bool>,
     /// Its settings, and the requests on its Module.
@@ -136,7 +136,7 @@ pub struct Scheduler {
     last_parallel: usize,
     next_ticket: u64,
     /// What ApplyKubeConfigValues has to pass on.
-    wishes: Vec<(ModuleId, Wish)>,
+    wishes: Vec<(ModuleId, DesiredState)>,
     global_hooks: Option<Loaded>,
     base: Platform,
     values: Arc<Value>,
@@ -326,7 +326,7 @@ impl Scheduler {
 
     fn apply_wishes(&mut self) {
         let mut switched = false;
-        for (id, Wish { enabled, desired }) in std::mem::take(&mut self.wishes) {
+        for (id, DesiredState { enabled, desired }) in std::mem::take(&mut self.wishes) {
             if let Some(module) = self.modules.get_mut(id.0) {
                 switched |= std::mem::replace(&mut module.switch, enabled) != enabled;
                 if std::mem::replace(&mut module.settings, desired.settings.clone()) != desired.settings {
@@ -430,3 +430,6 @@ impl Scheduler {
         self.out.push(Output::Tell(module, Box::new(event)));
     }
 }
+
+/// The former name of [`DesiredState`].
+pub use self::DesiredState as Wish;

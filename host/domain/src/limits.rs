@@ -1,4 +1,4 @@
-//! Every bound of the system, with its unit and its reason.
+//! The limits that several crates share, each with its unit and its reason.
 //!
 //! A bound that a setting can move is a field of a struct with a `Default`; one that nobody has a reason to move is a
 //! constant.
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What one run of a guest may use. Each field is a setting; the defaults are those of the design (section 9).
+/// What one run of a guest may use. The `barbless` program always uses the defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub struct GuestLimits {

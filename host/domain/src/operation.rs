@@ -109,7 +109,7 @@ pub struct Operation {
 impl Operation {
     /// Sets the namespace of the target, unless it has one.
     #[must_use]
-    pub fn in_namespace(mut self, namespace: &str) -> Operation {
+    pub fn in_namespace(mut self, namespace: &str) -> Self {
         if self.target.namespace.is_empty() {
             self.target = ObjectRef { namespace: namespace.to_owned(), ..self.target };
         }
@@ -188,9 +188,9 @@ pub const OUTCOME_UNKNOWN: &str = "OutcomeUnknown";
 /// What was done of a list of operations that was not carried out as a whole, in words, with as many names as anybody
 /// reads.
 #[derive(Debug, Clone, Copy)]
-pub struct Half<'a>(pub &'a [(Operation, OperationResult)]);
+pub struct PartialResult<'a>(pub &'a [(Operation, OperationResult)]);
 
-impl Half<'_> {
+impl PartialResult<'_> {
     fn names(&self, is: impl Fn(&OperationResult) -> bool) -> (usize, String) {
         let names: Vec<String> =
             self.0.iter().filter(|(_, result)| is(result)).map(|(operation, _)| operation.to_string()).collect();
@@ -203,7 +203,7 @@ impl Half<'_> {
     }
 }
 
-impl fmt::Display for Half<'_> {
+impl fmt::Display for PartialResult<'_> {
     /// `2 of 4 operations were performed: …; it is not known of: …; not performed: …`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unknown = |result: &OperationResult| matches!(result, OperationResult::Failed { reason, .. } if reason == OUTCOME_UNKNOWN);
@@ -241,6 +241,9 @@ impl fmt::Display for OperationResult {
     }
 }
 
+/// The former name of [`PartialResult`].
+pub use self::PartialResult as Half;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -270,13 +273,13 @@ mod tests {
         ];
         results.extend(["d", "e", "f", "g", "h", "i", "j"].map(|name| (delete(name), OperationResult::Skipped)));
         assert_eq!(
-            Half(&results).to_string(),
+            PartialResult(&results).to_string(),
             "2 of 10 operations were performed: delete ConfigMap demo/a, delete ConfigMap demo/b; it is not known of: \
              delete ConfigMap demo/c; not performed: delete ConfigMap demo/d, delete ConfigMap demo/e, delete ConfigMap \
              demo/f, delete ConfigMap demo/g, delete ConfigMap demo/h and 2 more"
         );
         let none = [(delete("a"), failed("Conflict"))];
         let words = "0 of 1 operations were performed; not performed: delete ConfigMap demo/a";
-        assert_eq!(Half(&none).to_string(), words);
+        assert_eq!(PartialResult(&none).to_string(), words);
     }
 }

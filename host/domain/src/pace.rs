@@ -13,11 +13,11 @@ mod tests;
 
 /// What is left of the allowance of one hook.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Pace {
+pub struct RateLimiter {
     full_at: Time,
 }
 
-impl Pace {
+impl RateLimiter {
     /// When the next run may begin: `now`, or later. A clock that was set back makes nobody wait longer than for one
     /// interval.
     #[must_use]
@@ -34,3 +34,6 @@ impl Pace {
         self.full_at = full_at.min(now.after(Duration::from_millis(whole)));
     }
 }
+
+/// The former name of [`RateLimiter`].
+pub use self::RateLimiter as Pace;

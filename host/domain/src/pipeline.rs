@@ -18,7 +18,7 @@ use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Desired, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
-use crate::pace::Pace;
+use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::release::tracking::Tracking;
 use crate::status::{Facts, Status};
@@ -86,7 +86,7 @@ pub struct App {
     lifecycle: Tracked<Queue<Task>>,
     hooks: BTreeMap<String, Queue<HookTask>>,
     /// What is left of the rate limits of hooks.
-    paces: BTreeMap<String, Pace>,
+    paces: BTreeMap<String, RateLimiter>,
     /// The hook that the head of the lifecycle queue runs.
     running_in_lifecycle: Option<String>,
     /// The synchronization runs of the bindings that are there were asked for.

@@ -55,7 +55,7 @@ pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort
 pub use identity::ReleaseIdentity;
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
-pub use output::{OUTPUT_LINES, Speaker, last_words, shows_output_of_failure, speakers};
+pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure, speakers};
 pub use removal::{RemovalInput, is_permanent, plan_removal, plan_test, why_kept};
 pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
@@ -482,3 +482,6 @@ pub fn defined_by<'a>(objects: impl IntoIterator<Item = &'a Value>) -> BTreeSet<
         .filter_map(|object| Some((text(object, "/spec/group")?, text(object, "/spec/names/kind")?)))
         .collect()
 }
+
+/// The former name of [`ContainerRef`].
+pub use self::ContainerRef as Speaker;

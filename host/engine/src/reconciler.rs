@@ -576,6 +576,7 @@ fn words(effect: &Effect) -> String {
 
 fn outcome(answer: &Answer) -> String {
     match answer {
+        Answer::Loaded(loaded) if loaded.hooks.len() == 1 => "1 hook".to_owned(),
         Answer::Loaded(loaded) => format!("{} hooks", loaded.hooks.len()),
         Answer::Requirements(unmet) if unmet.is_empty() => "all met".to_owned(),
         Answer::Requirements(unmet) => unmet.join("; "),

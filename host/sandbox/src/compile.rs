@@ -46,7 +46,7 @@ const PANICKED: i32 = 101;
 const BROKEN: u8 = 4;
 
 /// Makes components.
-pub(crate) struct Workshop {
+pub(crate) struct ComponentCompiler {
     tools: Arc<Tools>,
     compiler: Compiler,
     benches: tokio::sync::Semaphore,
@@ -72,7 +72,7 @@ struct Order {
     limits: GuestLimits,
 }
 
-impl Workshop {
+impl ComponentCompiler {
     pub(crate) fn new(
         engine: Engine,
         limits: Arc<GuestLimits>,

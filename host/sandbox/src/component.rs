@@ -13,7 +13,7 @@ use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 
 use crate::capability;
-use crate::compile::Workshop;
+use crate::compile::ComponentCompiler;
 use crate::config::Config;
 use crate::contract::{
     self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
@@ -148,7 +148,7 @@ pub struct Sandbox(Arc<Inner>);
 struct Inner {
     machine: Arc<Machine>,
     limits: Arc<GuestLimits>,
-    workshop: Workshop,
+    workshop: ComponentCompiler,
     /// Linkers by the interfaces that they have; there are few combinations, and all share their functions.
     linkers: Mutex<HashMap<BTreeSet<Interface>, Arc<Linker<State>>>>,
     /// Lanes of the applications that components are linked for.
@@ -165,7 +165,8 @@ impl Sandbox {
     pub fn new(config: Config) -> Result<Self, SandboxError> {
         let machine = Arc::new(Machine::new(&config)?);
         let limits = Arc::new(config.limits);
-        let workshop = Workshop::new(machine.wasmtime().clone(), Arc::clone(&limits), config.compiler, config.cache)?;
+        let workshop =
+            ComponentCompiler::new(machine.wasmtime().clone(), Arc::clone(&limits), config.compiler, config.cache)?;
         let (linkers, lanes) = Default::default();
         Ok(Self(Arc::new(Inner { machine, limits, workshop, linkers, lanes, evaluator: OnceCell::new() })))
     }

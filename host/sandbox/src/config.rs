@@ -27,7 +27,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// The settings of the design, with one call in flight for each processor, no cache, and the given compiler.
+    /// The default limits, with one call in flight for each processor, no cache, and the given compiler.
     #[must_use]
     pub fn new(compiler: Compiler) -> Self {
         Self {

@@ -1,10 +1,9 @@
-//! The two names that a manifest gives: of the package and of the library.
-//!
-//! Cargo is the one that understands manifests; but a component that is up to date must need no cargo, so these two
-//! names are looked up by hand. Only `name = "…"` below `[package]` and `[lib]` is understood.
+//! Reads names and path dependencies from a `Cargo.toml`, so that an up-to-date component needs no cargo.
 
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
+
+use toml::{Table, Value};
 
 use super::BuildError;
 
@@ -17,45 +16,24 @@ pub(super) struct Names {
 }
 
 pub(super) fn read(manifest: &Path) -> Result<Names, BuildError> {
-    let text = fs::read_to_string(manifest).map_err(|source| BuildError::Read { path: manifest.to_owned(), source })?;
-    names(&text).ok_or_else(|| BuildError::NoPackageName { manifest: manifest.to_owned() })
+    let unreadable = |source| BuildError::Read { path: manifest.to_owned(), source };
+    let text = fs::read_to_string(manifest).map_err(unreadable)?;
+    let table = text.parse().map_err(|error: toml::de::Error| unreadable(io::Error::other(error)))?;
+    names(&table).ok_or_else(|| BuildError::NoPackageName { manifest: manifest.to_owned() })
 }
 
-/// The names in the text of a manifest. A package name is part of a path, so only what cargo allows is taken.
-pub(super) fn names(text: &str) -> Option<Names> {
-    let mut section = "";
-    let (mut package, mut library) = (None, None);
-    for line in text.lines().map(str::trim) {
-        if let Some(header) = line.strip_prefix('[') {
-            section = header.split(']').next().unwrap_or_default().trim();
-        } else if let Some(name) = name_in(line) {
-            match section {
-                "package" => package = Some(name),
-                "lib" => library = Some(name),
-                _ => {}
-            }
-        }
-    }
-    let package = package.filter(|name| is_plain(name))?;
-    let library = library.map_or_else(|| package.replace('-', "_"), str::to_owned);
+/// The names in a manifest. They become parts of paths, so only what cargo allows is accepted.
+pub(super) fn names(manifest: &Table) -> Option<Names> {
+    let name = |section| manifest.get(section)?.get("name")?.as_str().filter(|name| is_plain(name));
+    let package = name("package")?;
+    let library = name("lib").map_or_else(|| package.replace('-', "_"), str::to_owned);
     Some(Names { package: package.to_owned(), library })
 }
 
-/// The folders that dependencies name with `path = "…"` on one line.
-pub(super) fn paths<'a>(text: &'a str) -> Vec<&'a str> {
-    let path_in = |line: &'a str| line.split_once("path").and_then(|(_, rest)| quoted(rest));
-    text.lines().map(str::trim).filter(|line| !line.starts_with('#')).filter_map(path_in).collect()
-}
-
-fn name_in(line: &str) -> Option<&str> {
-    quoted(line.strip_prefix("name")?)
-}
-
-/// The text of `= "…"`.
-fn quoted(rest: &str) -> Option<&str> {
-    let value = rest.trim_start().strip_prefix('=')?.trim_start();
-    let quote = value.chars().next().filter(|c| matches!(c, '"' | '\''))?;
-    value.get(1..)?.split(quote).next()
+/// The `path` of every dependency, including those of targets, patches and the workspace.
+pub(super) fn paths(table: &Table) -> Vec<&str> {
+    let own = table.get("path").and_then(Value::as_str);
+    own.into_iter().chain(table.values().filter_map(Value::as_table).flat_map(paths)).collect()
 }
 
 fn is_plain(name: &str) -> bool {

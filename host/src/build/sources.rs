@@ -55,7 +55,7 @@ fn push(paths: &mut [String], character: char) {
 
 /// The files of a crate and of its path dependencies, without a compiler to ask.
 fn guessed(dir: &Path) -> Vec<PathBuf> {
-    let manifest = fs::read_to_string(dir.join("Cargo.toml")).unwrap_or_default();
+    let manifest = fs::read_to_string(dir.join("Cargo.toml")).unwrap_or_default().parse().unwrap_or_default();
     let mut files = below(&dir.join("src"), 0);
     for dependency in super::manifest::paths(&manifest) {
         files.extend(below(&dir.join(dependency), 0));

@@ -8,7 +8,7 @@ use super::*;
 
 #[test]
 fn the_names_of_a_manifest_are_found_whatever_else_stands_in_it() {
-    let names = |text| manifest::names(text).map(|names| (names.package, names.library));
+    let names = |text: &str| manifest::names(&text.parse().unwrap()).map(|names| (names.package, names.library));
     let pair = |package: &str, library: &str| Some((package.to_owned(), library.to_owned()));
     assert_eq!(names("[package]\nname = \"my-hooks\" # comment"), pair("my-hooks", "my_hooks"));
     assert_eq!(names("[lib]\nname='x'\n[package]\nversion = \"1\"\n  name=\"y\""), pair("y", "x"));
@@ -16,6 +16,7 @@ fn the_names_of_a_manifest_are_found_whatever_else_stands_in_it() {
     assert_eq!(names("[[bin]]\nname = \"tool\""), None);
     assert_eq!(names("[package]\nname = \"../../etc/passwd\""), None);
     assert_eq!(names("[package]\nname = \"\""), None);
+    assert_eq!(names("package = { name = \"inline\" }\nlib.name = \"dotted\""), pair("inline", "dotted"));
     assert_eq!(names(""), None);
 }
 
@@ -23,7 +24,7 @@ fn the_names_of_a_manifest_are_found_whatever_else_stands_in_it() {
 fn the_folders_of_path_dependencies_are_found() {
     let text = "[dependencies]\na = { path = \"../a\", version = \"1\" }\n# b = { path = \"../b\" }\n\
                 c = \"1\"\n[dependencies.d]\npath = '../d'\n";
-    assert_eq!(manifest::paths(text), ["../a", "../d"]);
+    assert_eq!(manifest::paths(&text.parse().unwrap()), ["../a", "../d"]);
 }
 
 #[test]
@@ -50,7 +51,7 @@ fn a_component_is_up_to_date_until_a_source_is_as_new() {
         set_age(&path, age_s);
     };
     let write = |path: &str, age_s: u64| write_text(path, "x", age_s);
-    let names = manifest::names("[package]\nname = \"x\"").expect("names");
+    let names = manifest::names(&"[package]\nname = \"x\"".parse().unwrap()).expect("names");
     let check = || sources::is_up_to_date(&dir.join("x.wasm"), dir, &dir.join("target"), &names);
     write("Cargo.toml", 100);
     write("src/deep/lib.rs", 100);

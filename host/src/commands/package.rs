@@ -106,7 +106,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
 /// The bundle of a folder, with hooks that are up to date.
 async fn built(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
     if build::has_sources(folder) {
-        build::build_package(folder, &build::Options::default())
+        build::build_package(folder, &crate::local_package::build_options())
             .map_err(|error| crate::local_package::build_report(&error))?;
     }
     let source = match bundle::chart::is_chart(folder) {

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Foreseen, Outlook, Record, Role, harmless};
+use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
@@ -460,33 +460,33 @@ impl Writer {
         let (mut before, after) = (clean(before), clean(after));
         let mut shown = true;
         let change = match outlook {
-            Outlook::Created => Change::Create,
-            Outlook::Applied if before == after => Change::Unchanged,
-            Outlook::Applied => Change::Change,
-            Outlook::Recreated(why) => {
+            PlannedChange::Created => Change::Create,
+            PlannedChange::Applied if before == after => Change::Unchanged,
+            PlannedChange::Applied => Change::Change,
+            PlannedChange::Recreated(why) => {
                 notes.push(why.clone());
                 // The API server will not say what it makes of it: what was rendered last is compared.
                 before = last.and_then(|last| rendered_last(last, target)).map(difference::without_traces);
                 shown = before.is_some();
                 Change::Recreate
             }
-            Outlook::Deleted => Change::Delete,
-            Outlook::Left(why) => {
+            PlannedChange::Deleted => Change::Delete,
+            PlannedChange::Left(why) => {
                 notes.push(why.clone());
                 shown = false;
                 if *role == Role::Kept { Change::Keep } else { Change::Left }
             }
-            Outlook::Conflict => {
+            PlannedChange::Conflict => {
                 shown = false;
                 Change::Conflict
             }
-            Outlook::Refused { reason: code, message } => {
+            PlannedChange::Refused { reason: code, message } => {
                 reason = Some(code.clone());
                 notes.push(self.secrets.mask_text(message));
                 shown = false;
                 Change::Refused
             }
-            Outlook::Untried(why) => {
+            PlannedChange::Untried(why) => {
                 notes.push(why.clone());
                 Change::Create
             }

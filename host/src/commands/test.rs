@@ -17,7 +17,7 @@ use barbless_domain::package::{Manifest, Problem};
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::{self, Folder, TESTS_FOLDER};
 use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::test_runner::{HookTestRunner, Tried};
+use barbless_engine::reconciler::test_runner::{HookTestResult, HookTestRunner};
 use barbless_engine::reconciler::{Instance, Services};
 use barbless_engine::report::{self, Exit, Report, printable};
 use barbless_engine::run_store::shown;
@@ -239,8 +239,8 @@ async fn run_all(bench: &mut Bench, files: &[File], wanted: impl Fn(&Case) -> bo
 }
 
 /// What came of a run as the host sees it.
-fn actual_of(tried: Tried) -> Actual {
-    let Tried { outcome, operations, refused, values } = tried;
+fn actual_of(tried: HookTestResult) -> Actual {
+    let HookTestResult { outcome, operations, refused, values } = tried;
     let refused = refused.map(|failure| {
         let mut error = json!({"code": failure.reason, "message": failure.message});
         if let Some(hint) = failure.hint {

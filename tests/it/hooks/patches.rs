@@ -276,7 +276,7 @@ async fn p02_an_operation_without_an_object_is_refused() {
     for verb in ["create", "create-or-update"] {
         let operations = json!([give("apply", config_map("p02", json!({}))), give(verb, Value::Null)]);
         let (end, made) = ends("p02", operations).await;
-        assert!(end.contains(&format!("operation 1 ({verb}): the object is not a JSON object")), "{end}");
+        assert!(end.contains(&format!("operation 2 ({verb}): the object is not a JSON object")), "{end}");
         assert_eq!(made, Vec::<String>::new());
     }
 }
@@ -300,7 +300,7 @@ async fn p04_one_bad_target_refuses_all_operations() {
         let mut bad = on("delete", "there", json!("background"));
         bad["target"][field] = json!("");
         let (end, written) = ends("p04", json!([on("delete", "there", json!("background")), bad])).await;
-        assert!(end.contains("operation 1 (delete)"), "{field}: {end}");
+        assert!(end.contains("operation 2 (delete)"), "{field}: {end}");
         assert_eq!(written, Vec::<String>::new(), "{field}");
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::converge::{Graph, Input, ModuleId, Output, Policy, Provided, Scheduler, Wish};
+use barbless_domain::converge::{DesiredState, Graph, Input, ModuleId, Output, Policy, Provided, Scheduler};
 use barbless_domain::effect::{Cause, Effect, Signal};
 use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Recorded, Rendered};
 use barbless_domain::hook::{Binding, HookDeclaration, Stage};
@@ -75,7 +75,7 @@ pub(super) struct Member {
     pub(super) changes_values: (&'static str, u32),
     /// Its enabled component says no beside this module.
     pub(super) shuns: &'static str,
-    pub(super) wish: Wish,
+    pub(super) wish: DesiredState,
     /// Its webhooks are.
     pub(super) registered: bool,
     /// The settings of its release.
@@ -119,7 +119,8 @@ impl Rig {
     pub(super) fn with(modules: Vec<Module>, policy: Policy, loops: bool) -> Self {
         let graph = Arc::new(Graph::new(modules).unwrap());
         let desired = Desired { generation: 1, version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
-        let member = |id| (id, Member { wish: Wish { enabled: None, desired: desired.clone() }, ..Member::default() });
+        let member =
+            |id| (id, Member { wish: DesiredState { enabled: None, desired: desired.clone() }, ..Member::default() });
         let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(member).collect();
         let mut rig = Self {
             scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeMap::new()),
@@ -179,7 +180,7 @@ impl Rig {
     }
 
     /// Changes its ModuleConfig.
-    pub(super) fn wish(&mut self, name: &str, change: impl FnOnce(&mut Wish)) {
+    pub(super) fn wish(&mut self, name: &str, change: impl FnOnce(&mut DesiredState)) {
         change(&mut self.member(name).wish);
         let wish = (self.graph.id(name).unwrap(), self.member(name).wish.clone());
         self.input(Input::Configured(vec![wish]));

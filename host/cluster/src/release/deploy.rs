@@ -26,9 +26,9 @@ pub(super) enum Moment {
 
 /// Tells the record; a plan that is carried out without one tells nobody.
 #[derive(Clone, Default)]
-pub(super) struct Chronicle(Option<mpsc::Sender<Moment>>);
+pub(super) struct ReleaseRecorder(Option<mpsc::Sender<Moment>>);
 
-impl Chronicle {
+impl ReleaseRecorder {
     /// Tells of a moment and waits until it is written down. If it cannot be, the operation is cancelled meanwhile.
     pub(super) async fn write(&self, moment: impl FnOnce(oneshot::Sender<()>) -> Moment) {
         let Some(sender) = &self.0 else { return };
@@ -236,7 +236,7 @@ impl Cluster {
             if take_over {
                 self.adopt(plan, &options.manager).await?;
             }
-            self.carry_out_prepared(plan, &options, prepared, Chronicle(Some(told))).await
+            self.carry_out_prepared(plan, &options, prepared, ReleaseRecorder(Some(told))).await
         };
         let mut broken = None;
         let mut work = std::pin::pin!(work);

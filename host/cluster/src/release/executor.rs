@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::deploy::{Chronicle, Moment};
+use super::deploy::{Moment, ReleaseRecorder};
 use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, finalizers};
 use super::{Change, Ended, Progress, ReleaseError, ReleaseOptions, Remaining, Run};
 use crate::Cluster;
@@ -58,7 +58,7 @@ impl Cluster {
     /// See [`ReleaseError`]. What was applied before the error stays.
     pub async fn apply_release(&self, plan: &Plan, options: &ReleaseOptions) -> Result<Applied, ReleaseError> {
         let prepared = Box::pin(self.prepare(plan, options, false)).await?;
-        self.carry_out_prepared(plan, options, prepared, Chronicle::default()).await
+        self.carry_out_prepared(plan, options, prepared, ReleaseRecorder::default()).await
     }
 
     /// Carries out the plan of a removal. Objects that are somebody else's, or that the resource policy keeps, are left.
@@ -82,7 +82,7 @@ impl Cluster {
         let mut prepared = Prepared { started, live: BTreeMap::new() };
         if plan.action != ReleaseAction::Uninstall {
             let (asks, _asked) = mpsc::channel(1);
-            let run = Run::new(self, plan, options, prepared.clone(), asks, Chronicle::default());
+            let run = Run::new(self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
             prepared.live = run.in_time(run.owned_objects(take_over)).await?;
         }
         Ok(prepared)
@@ -94,12 +94,12 @@ impl Cluster {
         plan: &Plan,
         options: &ReleaseOptions,
         prepared: Prepared,
-        chronicle: Chronicle,
+        chronicle: ReleaseRecorder,
     ) -> Result<Applied, ReleaseError> {
         // A step asks once at a time, and so many work at once.
         let (asks, asked) = mpsc::channel(PARALLEL);
         let run = Run::new(self, plan, options, prepared, asks, chronicle);
-        let mut performance = Performance::new(&run, asked);
+        let mut performance = PlanExecutor::new(&run, asked);
         Box::pin(performance.perform()).await?;
         Ok(summary(&performance.execution))
     }
@@ -120,7 +120,7 @@ impl<'a> Run<'a> {
         options: &'a ReleaseOptions,
         prepared: Prepared,
         asks: mpsc::Sender<Ask>,
-        chronicle: Chronicle,
+        chronicle: ReleaseRecorder,
     ) -> Self {
         let mut rules = options.rules.clone();
         rules.extend(own_rules(&plan.objects));
@@ -217,7 +217,7 @@ type Look<'r> = BoxFuture<'r, (Waiting, Result<Option<Value>, Error>)>;
 type Answer = oneshot::Sender<Result<(), String>>;
 
 /// A plan that is being carried out.
-struct Performance<'r> {
+struct PlanExecutor<'r> {
     run: &'r Run<'r>,
     execution: Execution<'r>,
     waiter: Waiter<'r>,
@@ -240,7 +240,7 @@ struct Performance<'r> {
     tell_at: Option<Instant>,
 }
 
-impl<'r> Performance<'r> {
+impl<'r> PlanExecutor<'r> {
     fn new(run: &'r Run<'r>, asked: mpsc::Receiver<Ask>) -> Self {
         Self {
             run,

@@ -5,7 +5,7 @@ use barbless_domain::release::conflict::{self, Settlement};
 use serde_json::{Value, json};
 
 use super::{SetsK, app, config_map, plan_for, reference, start};
-use crate::{Cluster, Foreseen, Outlook, Role, SettledField, harmless};
+use crate::{Cluster, Foreseen, PlannedChange, Role, SettledField, harmless};
 
 fn owned(mut object: Value) -> Value {
     object["metadata"]["labels"] = json!({INSTANCE_LABEL: "web"});
@@ -19,7 +19,7 @@ async fn foresee(cluster: &Cluster, objects: Vec<Value>, previous: &[Value], rul
     dry.foresee_release(&plan, &rules, false).await.expect("foreseen")
 }
 
-fn outlooks(foreseen: &[Foreseen]) -> Vec<(&str, &Outlook)> {
+fn outlooks(foreseen: &[Foreseen]) -> Vec<(&str, &PlannedChange)> {
     foreseen.iter().map(|it| (it.target.name.as_str(), &it.outlook)).collect()
 }
 
@@ -86,19 +86,23 @@ async fn what_comes_changes_stays_and_goes_is_foreseen() {
     // The labels of the release are on the live objects too.
     let seen = foresee(&cluster, objects, &[old, kept, config_map("gone", json!({}))], &Value::Null).await;
     let by_name = |name: &str| seen.iter().find(|it| it.target.name == name).expect("foreseen");
-    assert_eq!(by_name("new").outlook, Outlook::Created);
+    assert_eq!(by_name("new").outlook, PlannedChange::Created);
     assert_eq!(by_name("new").before, None);
-    assert_eq!(by_name("changed").outlook, Outlook::Applied);
+    assert_eq!(by_name("changed").outlook, PlannedChange::Applied);
     let data = |object: &Option<Value>| object.as_ref().map(|object| object["data"].clone());
     assert_eq!(
         (data(&by_name("changed").before), data(&by_name("changed").after)),
         (Some(json!({"a": "1"})), Some(json!({"a": "2"})))
     );
     assert_eq!(data(&by_name("same").before), data(&by_name("same").after));
-    assert_eq!((&by_name("old").role, &by_name("old").outlook), (&Role::Dropped, &Outlook::Deleted));
-    assert!(matches!(by_name("kept").outlook, Outlook::Left(_)));
+    assert_eq!((&by_name("old").role, &by_name("old").outlook), (&Role::Dropped, &PlannedChange::Deleted));
+    assert!(matches!(by_name("kept").outlook, PlannedChange::Left(_)));
     assert_eq!(by_name("kept").role, Role::Kept);
-    assert!(matches!(&by_name("gone").outlook, Outlook::Left(why) if why.contains("deleted")), "{:?}", by_name("gone"));
+    assert!(
+        matches!(&by_name("gone").outlook, PlannedChange::Left(why) if why.contains("deleted")),
+        "{:?}",
+        by_name("gone")
+    );
 }
 
 #[tokio::test]
@@ -114,7 +118,7 @@ async fn fields_of_other_managers_are_named_and_settled() {
         |field: &str, settlement| SettledField { field: field.to_owned(), manager: "somebody".to_owned(), settlement };
 
     let seen = foresee(&cluster, wanted(), &[], &Value::Null).await;
-    assert_eq!(outlooks(&seen), [("c", &Outlook::Conflict)]);
+    assert_eq!(outlooks(&seen), [("c", &PlannedChange::Conflict)]);
     assert_eq!(seen[0].fields, [field(".data.a", None), field(".data.b", None)]);
 
     let rules = json!([
@@ -122,7 +126,7 @@ async fn fields_of_other_managers_are_named_and_settled() {
         {"object": "ConfigMap/c", "field": ".data.b", "do": "yield"},
     ]);
     let seen = foresee(&cluster, wanted(), &[], &rules).await;
-    assert_eq!(outlooks(&seen), [("c", &Outlook::Applied)]);
+    assert_eq!(outlooks(&seen), [("c", &PlannedChange::Applied)]);
     assert_eq!(seen[0].fields, [field(".data.a", Some(Settlement::Take)), field(".data.b", Some(Settlement::Yield))]);
     assert_eq!(seen[0].after.as_ref().map(|after| after["data"].clone()), Some(json!({"a": "2", "b": "x"})));
 }
@@ -158,11 +162,18 @@ async fn what_would_be_refused_is_told_and_what_is_not_there_yet_is_no_refusal()
     )
     .await;
     let by_name = |name: &str| &seen.iter().find(|it| it.target.name == name).expect("foreseen").outlook;
-    assert!(matches!(by_name("theirs"), Outlook::Refused { reason, .. } if reason == "ObjectNotOwned"), "{seen:?}");
-    assert!(matches!(by_name("j"), Outlook::Recreated(_)), "{:?}", by_name("j"));
-    assert_eq!(by_name("widgets.example.org"), &Outlook::Created);
-    assert_eq!(by_name("w"), &Outlook::Created, "its kind comes with the release");
-    assert!(matches!(by_name("bad"), Outlook::Refused { reason, .. } if reason == "Invalid"), "{:?}", by_name("bad"));
+    assert!(
+        matches!(by_name("theirs"), PlannedChange::Refused { reason, .. } if reason == "ObjectNotOwned"),
+        "{seen:?}"
+    );
+    assert!(matches!(by_name("j"), PlannedChange::Recreated(_)), "{:?}", by_name("j"));
+    assert_eq!(by_name("widgets.example.org"), &PlannedChange::Created);
+    assert_eq!(by_name("w"), &PlannedChange::Created, "its kind comes with the release");
+    assert!(
+        matches!(by_name("bad"), PlannedChange::Refused { reason, .. } if reason == "Invalid"),
+        "{:?}",
+        by_name("bad")
+    );
 }
 
 #[tokio::test]

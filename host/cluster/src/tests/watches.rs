@@ -6,7 +6,7 @@ use futures::{Stream, StreamExt};
 use serde_json::{Value, json};
 
 use super::{config_map, gvk, reference, start};
-use crate::watch::Patience;
+use crate::watch::WatchTimeouts;
 use crate::{Cluster, Observation, WatchEvent, WatchSpec};
 
 async fn next(events: &mut (impl Stream<Item = WatchEvent> + Unpin)) -> WatchEvent {
@@ -229,7 +229,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
     // Discovery is answered; then the list is not, or the list is and the watch is not.
     for answered in [0, 1] {
         let (devcluster, known) = start(false).await;
-        let patience = Patience { list: Duration::from_millis(100), watch: Duration::from_millis(100) };
+        let patience = WatchTimeouts { list: Duration::from_millis(100), watch: Duration::from_millis(100) };
         let cluster = Cluster::with_patience(known.client().clone(), patience);
         known.put(config_map("a", json!({}))).await;
         let mut spec = WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned()));
@@ -265,7 +265,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
 #[tokio::test(start_paused = true)]
 async fn a_watch_with_nothing_to_tell_is_no_failure() {
     let (_devcluster, known) = start(false).await;
-    let patience = Patience { list: Duration::from_secs(10), watch: Duration::from_millis(50) };
+    let patience = WatchTimeouts { list: Duration::from_secs(10), watch: Duration::from_millis(50) };
     let cluster = Cluster::with_patience(known.client().clone(), patience);
     let mut spec = WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned()));
     spec.fields = vec![not_the_root()];

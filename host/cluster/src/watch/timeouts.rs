@@ -10,18 +10,18 @@ use http::{Request, Response};
 use kube::client::Body;
 
 use crate::limits::{REQUEST_WAIT, WATCH_ANSWER_WAIT};
-use crate::steady::is_watch;
+use crate::retry::is_watch;
 
 /// How long answers are waited for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Patience {
+pub(crate) struct WatchTimeouts {
     /// For a page of a list, all of it.
     pub(crate) list: Duration,
     /// For a watch to begin.
     pub(crate) watch: Duration,
 }
 
-impl Default for Patience {
+impl Default for WatchTimeouts {
     fn default() -> Self {
         Self { list: REQUEST_WAIT, watch: WATCH_ANSWER_WAIT }
     }
@@ -51,7 +51,7 @@ impl Unanswered {
 }
 
 /// The same client, for lists and watches.
-pub(crate) fn patient(client: &kube::Client, patience: Patience) -> kube::Client {
+pub(crate) fn patient(client: &kube::Client, patience: WatchTimeouts) -> kube::Client {
     let inner = client.clone();
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = inner.clone();

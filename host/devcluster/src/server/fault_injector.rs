@@ -32,7 +32,7 @@ use tower::ServiceExt as _;
 
 mod once;
 
-use once::{Deed, Deeds};
+use once::{CommittedWrite, Deeds};
 
 use super::{
     BODY_BYTES_MAX,
@@ -61,7 +61,7 @@ const ROWS_MAX: usize = 65_536;
 /// How often each fault happens, in ten thousand of the requests that it can happen to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Odds {
+pub struct FaultRates {
     /// The request arrives late, by 40 ms at most.
     pub delay: u32,
     /// 409, for a write that depends on a version.
@@ -87,7 +87,7 @@ pub struct Odds {
     pub stale: u32,
 }
 
-impl Default for Odds {
+impl Default for FaultRates {
     /// A storm: about one request in twenty fails, and more watches than not end before their time.
     fn default() -> Self {
         Self {
@@ -106,7 +106,7 @@ impl Default for Odds {
     }
 }
 
-impl Odds {
+impl FaultRates {
     /// Nothing goes wrong: what a test of one kind of fault begins with.
     pub const CALM: Self = Self {
         delay: 0,
@@ -126,41 +126,41 @@ impl Odds {
 /// What the weather did to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub enum Blow {
-    /// See [`Odds::conflict`].
+pub enum FaultKind {
+    /// See [`FaultRates::conflict`].
     Conflict,
-    /// See [`Odds::throttled`].
+    /// See [`FaultRates::throttled`].
     Throttled,
-    /// See [`Odds::internal`].
+    /// See [`FaultRates::internal`].
     Internal,
-    /// See [`Odds::unavailable`].
+    /// See [`FaultRates::unavailable`].
     Unavailable,
-    /// See [`Odds::cut`].
+    /// See [`FaultRates::cut`].
     Cut,
-    /// See [`Odds::lost`].
+    /// See [`FaultRates::lost`].
     Lost,
-    /// See [`Odds::watch_ended`].
+    /// See [`FaultRates::watch_ended`].
     WatchEnded,
-    /// See [`Odds::watch_broken`].
+    /// See [`FaultRates::watch_broken`].
     WatchBroken,
-    /// See [`Odds::expired`].
+    /// See [`FaultRates::expired`].
     Expired,
-    /// See [`Odds::stale`].
+    /// See [`FaultRates::stale`].
     Stale,
 }
 
 /// A request that was hit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Struck {
+pub struct InjectedFault {
     /// Its place among the requests that came into this weather, from 1.
     pub number: u64,
     /// Method and path, for example `PATCH /api/v1/namespaces/default/configmaps/a`.
     pub what: String,
     /// What happened to it.
-    pub blow: Blow,
+    pub blow: FaultKind,
 }
 
-impl std::fmt::Display for Struck {
+impl std::fmt::Display for InjectedFault {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}: {:?}", self.number, self.what, self.blow)
     }
@@ -172,11 +172,11 @@ pub struct AnswerLost;
 
 /// Faults by chance. Cheap to clone; clones share the seed and the count of requests.
 #[derive(Clone)]
-pub struct Weather(Arc<Inner>);
+pub struct FaultInjector(Arc<Inner>);
 
 struct Inner {
     seed: u64,
-    odds: Odds,
+    odds: FaultRates,
     requests: AtomicU64,
     state: Mutex<Tracked>,
 }
@@ -187,7 +187,7 @@ struct Tracked {
     rows: HashMap<String, u32>,
     /// The oldest answer of a read from a cache that was not given yet.
     answers: HashMap<String, Kept>,
-    struck: VecDeque<Struck>,
+    struck: VecDeque<InjectedFault>,
     deeds: Deeds,
 }
 
@@ -197,15 +197,15 @@ struct Kept {
     body: Bytes,
 }
 
-impl std::fmt::Debug for Weather {
+impl std::fmt::Debug for FaultInjector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Weather").field("seed", &self.0.seed).field("odds", &self.0.odds).finish_non_exhaustive()
     }
 }
 
-impl Weather {
+impl FaultInjector {
     /// Weather that is the same for the same seed, as far as the requests come in the same order.
-    pub fn new(seed: u64, odds: Odds) -> Self {
+    pub fn new(seed: u64, odds: FaultRates) -> Self {
         let (requests, state) = (AtomicU64::new(0), Mutex::default());
         Self(Arc::new(Inner { seed, odds, requests, state }))
     }
@@ -221,7 +221,7 @@ impl Weather {
     }
 
     /// What was hit, oldest first; the newest 4096.
-    pub fn struck(&self) -> Vec<Struck> {
+    pub fn struck(&self) -> Vec<InjectedFault> {
         self.0.state.lock().struck.iter().cloned().collect()
     }
 
@@ -235,28 +235,28 @@ impl Weather {
         self.0.state.lock().deeds.made_twice()
     }
 
-    fn strike(&self, number: u64, asked: &Asked, blow: Blow) {
+    fn strike(&self, number: u64, asked: &Asked, blow: FaultKind) {
         let mut state = self.0.state.lock();
         if state.struck.len() >= STRUCK_MAX {
             state.struck.pop_front();
         }
-        state.struck.push_back(Struck { number, what: asked.what.clone(), blow });
+        state.struck.push_back(InjectedFault { number, what: asked.what.clone(), blow });
     }
 
     /// What happens to a request. A row that is as long as it may be ends here.
-    fn draw(&self, asked: &Asked, chance: u64) -> Option<Blow> {
+    fn draw(&self, asked: &Asked, chance: u64) -> Option<FaultKind> {
         let odds = &self.0.odds;
         let possible = [
-            (asked.versioned, odds.conflict, Blow::Conflict),
-            (true, odds.throttled, Blow::Throttled),
-            (true, odds.internal, Blow::Internal),
-            (true, odds.unavailable, Blow::Unavailable),
-            (true, odds.cut, Blow::Cut),
-            (asked.writes, odds.lost, Blow::Lost),
-            (asked.watches, odds.watch_ended, Blow::WatchEnded),
-            (asked.watches, odds.watch_broken, Blow::WatchBroken),
-            (asked.may_expire, odds.expired, Blow::Expired),
-            (asked.cached, odds.stale, Blow::Stale),
+            (asked.versioned, odds.conflict, FaultKind::Conflict),
+            (true, odds.throttled, FaultKind::Throttled),
+            (true, odds.internal, FaultKind::Internal),
+            (true, odds.unavailable, FaultKind::Unavailable),
+            (true, odds.cut, FaultKind::Cut),
+            (asked.writes, odds.lost, FaultKind::Lost),
+            (asked.watches, odds.watch_ended, FaultKind::WatchEnded),
+            (asked.watches, odds.watch_broken, FaultKind::WatchBroken),
+            (asked.may_expire, odds.expired, FaultKind::Expired),
+            (asked.cached, odds.stale, FaultKind::Stale),
         ];
         let mut left = u32::try_from(chance % 10_000).unwrap_or_default();
         let drawn = possible.into_iter().filter(|(possible, ..)| *possible).find_map(|(_, odds, blow)| {
@@ -353,7 +353,7 @@ fn share(whole: Duration, chance: u64) -> Duration {
     whole.mul_f64(f64::from(u32::try_from(chance & 0xFFFF).unwrap_or_default()) / 65_536.0)
 }
 
-async fn pass(State((weather, router)): State<(Weather, Router)>, request: HttpRequest) -> Response {
+async fn pass(State((weather, router)): State<(FaultInjector, Router)>, request: HttpRequest) -> Response {
     let number = weather.0.requests.fetch_add(1, Ordering::Relaxed) + 1;
     let seed = scatter(weather.0.seed, number);
     // Independent numbers for what happens, how exactly, whether there is a delay and how long it is.
@@ -368,26 +368,26 @@ async fn pass(State((weather, router)): State<(Weather, Router)>, request: HttpR
     }
     let blow = weather.draw(&asked, chance);
     if let Some(blow) = blow
-        && blow != Blow::Stale
+        && blow != FaultKind::Stale
     {
         weather.strike(number, &asked, blow);
     }
     let mut request = HttpRequest::from_parts(parts, Body::from(body));
     let Some(blow) = blow else { return weather.forward(number, &asked, router, request).await };
     match blow {
-        Blow::Conflict => {
+        FaultKind::Conflict => {
             let message = "Operation cannot be fulfilled: the object has been modified; please apply your changes to the \
                            latest version and try again";
             refusal(409, "Conflict", message, None)
         }
-        Blow::Throttled => refusal(429, "TooManyRequests", "the server has received too many requests", Some(1)),
-        Blow::Internal => refusal(500, "InternalError", "an error on the server has prevented the request", None),
-        Blow::Unavailable => {
+        FaultKind::Throttled => refusal(429, "TooManyRequests", "the server has received too many requests", Some(1)),
+        FaultKind::Internal => refusal(500, "InternalError", "an error on the server has prevented the request", None),
+        FaultKind::Unavailable => {
             let after = (manner % 2 == 0).then_some(1);
             refusal(503, "ServiceUnavailable", "the server is currently unable to handle the request", after)
         }
-        Blow::Cut => broken(),
-        Blow::Lost => {
+        FaultKind::Cut => broken(),
+        FaultKind::Lost => {
             request.extensions_mut().insert(AnswerLost);
             weather.carry_out(number, &asked, router, request, true).await;
             match manner % 4 {
@@ -395,9 +395,9 @@ async fn pass(State((weather, router)): State<(Weather, Router)>, request: HttpR
                 _ => broken(),
             }
         }
-        Blow::WatchEnded => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), false),
-        Blow::WatchBroken => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), true),
-        Blow::Expired => {
+        FaultKind::WatchEnded => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), false),
+        FaultKind::WatchBroken => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), true),
+        FaultKind::Expired => {
             let message = "too old resource version";
             match asked.watches && manner % 2 == 0 {
                 true => {
@@ -408,7 +408,7 @@ async fn pass(State((weather, router)): State<(Weather, Router)>, request: HttpR
                 false => refusal(410, "Expired", message, None),
             }
         }
-        Blow::Stale => weather.stale(number, &asked, router, request).await,
+        FaultKind::Stale => weather.stale(number, &asked, router, request).await,
     }
 }
 
@@ -419,7 +419,7 @@ async fn ask(router: Router, request: HttpRequest) -> Response {
     }
 }
 
-impl Weather {
+impl FaultInjector {
     /// Has a write carried out and writes down what came of it.
     async fn carry_out(
         &self,
@@ -435,7 +435,7 @@ impl Weather {
         // A repeated create-only write is answered with a conflict, which tells the client that the object exists.
         if parts.status.is_success() || (asked.runs_once && parts.status == StatusCode::CONFLICT) {
             let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-            self.0.state.lock().deeds.add(Deed::of(number, asked, parts.status, &answer, lost));
+            self.0.state.lock().deeds.add(CommittedWrite::of(number, asked, parts.status, &answer, lost));
         }
         Response::from_parts(parts, Body::from(body))
     }
@@ -468,7 +468,7 @@ impl Weather {
     async fn stale(&self, number: u64, asked: &Asked, router: Router, request: HttpRequest) -> Response {
         let kept = self.0.state.lock().answers.remove(&request.uri().to_string());
         let Some(Kept { content_type, body }) = kept else { return self.forward(number, asked, router, request).await };
-        self.strike(number, asked, Blow::Stale);
+        self.strike(number, asked, FaultKind::Stale);
         let mut response = Response::new(Body::from(body));
         if let Some(content_type) = content_type {
             response.headers_mut().insert(header::CONTENT_TYPE, content_type);

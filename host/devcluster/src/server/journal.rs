@@ -67,7 +67,7 @@ pub struct Request {
     pub gate: String,
     /// The HTTP status of the answer; `None` while there is none, and for ever when a fault took it away.
     pub status: Option<u16>,
-    /// The answer was lost in the [`Weather`](crate::Weather): `status` is what the server said, and nobody heard it.
+    /// The answer was lost in the [`FaultInjector`](crate::FaultInjector): `status` is what the server said, and nobody heard it.
     pub lost: bool,
 }
 

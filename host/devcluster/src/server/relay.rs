@@ -21,9 +21,9 @@ use serde_json::Value;
 use super::{
     BODY_BYTES_MAX,
     fault::{self, Effect, Fault, Faults},
+    fault_injector::AnswerLost,
     journal::{self, Journal, PatchKind, Request},
     request::{Path, Query},
-    weather::AnswerLost,
 };
 use crate::{
     json::{list, text},

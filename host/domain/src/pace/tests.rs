@@ -8,7 +8,7 @@ fn limit(min_interval_ms: u64, burst: u32) -> RateLimit {
 
 /// When runs begin that are all wanted at the beginning.
 fn starts(limit: RateLimit, count: usize) -> Vec<u64> {
-    let mut pace = Pace::default();
+    let mut pace = RateLimiter::default();
     let mut now = Time(1_000_000);
     let begin = |_| {
         now = pace.next(limit, now);
@@ -34,7 +34,7 @@ fn a_burst_goes_through_and_the_rest_is_spread() {
 #[test]
 fn a_pause_fills_the_bucket_and_never_more() {
     let limit = limit(100, 2);
-    let mut pace = Pace::default();
+    let mut pace = RateLimiter::default();
     let mut begin = |wanted: u64| {
         let at = pace.next(limit, Time(wanted));
         pace.begun(limit, at);
@@ -47,7 +47,7 @@ fn a_pause_fills_the_bucket_and_never_more() {
 #[test]
 fn a_clock_that_is_set_back_costs_one_interval() {
     let limit = limit(100, 1);
-    let mut pace = Pace::default();
+    let mut pace = RateLimiter::default();
     pace.begun(limit, Time(1_000_000));
     assert_eq!(pace.next(limit, Time(5_000)), Time(5_100));
     pace.begun(limit, Time(5_100));
@@ -60,7 +60,7 @@ proptest! {
         interval in 1u64..500, burst in 1u32..6, gaps in proptest::collection::vec(0u64..400, 1..40)
     ) {
         let limit = limit(interval, burst);
-        let mut pace = Pace::default();
+        let mut pace = RateLimiter::default();
         let mut wanted = Time(10_000);
         let mut begun = Vec::new();
         for gap in gaps {

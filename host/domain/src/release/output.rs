@@ -13,7 +13,7 @@ const LINE: usize = 200;
 
 /// A container of a Pod.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Speaker {
+pub struct ContainerRef {
     /// Name of the Pod.
     pub pod: String,
     /// Name of the container.
@@ -30,7 +30,7 @@ pub fn shows_output_of_failure(hook: &Value) -> bool {
 /// The containers to ask, of the Pods of a failed hook: first those that ended with another code than 0, then those that
 /// run; of Pods the newest first.
 #[must_use]
-pub fn speakers(pods: &[Value]) -> Vec<Speaker> {
+pub fn speakers(pods: &[Value]) -> Vec<ContainerRef> {
     let text =
         |value: &Value, pointer: &str| value.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
     let mut pods: Vec<&Value> = pods.iter().collect();
@@ -43,7 +43,7 @@ pub fn speakers(pods: &[Value]) -> Vec<Speaker> {
             let has_failed = [code("state"), code("lastState")].into_iter().flatten().any(|code| code != 0);
             let is_running = status.pointer("/state/running").is_some();
             if has_failed || is_running {
-                let speaker = Speaker { pod: text(pod, "/metadata/name"), container: text(status, "/name") };
+                let speaker = ContainerRef { pod: text(pod, "/metadata/name"), container: text(status, "/name") };
                 found.push((!has_failed, speaker));
             }
         }

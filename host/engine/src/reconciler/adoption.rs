@@ -1,6 +1,6 @@
 //! Checks with dry runs that adopting a Helm release disturbs nothing.
 
-use barbless_cluster::{Cluster, Foreseen, Outlook, Record, Role, harmless};
+use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
 use barbless_domain::event::Failure;
 use barbless_domain::package::Package;
 use barbless_domain::release::conflict::{self, Rule};
@@ -75,9 +75,9 @@ impl<'a> Adoption<'a> {
         match (outlook, before, after) {
             // A finished hook is replaced whenever it runs again.
             _ if matches!(role, Role::Hook(_)) && matches!(target.gvk.kind.as_str(), "Job" | "Pod") => Vec::new(),
-            (Outlook::Deleted, ..) => vec!["would be deleted".to_owned()],
-            (Outlook::Recreated(why), ..) => vec![format!("would be recreated: {why}")],
-            (Outlook::Applied, Some(live), Some(after)) => {
+            (PlannedChange::Deleted, ..) => vec!["would be deleted".to_owned()],
+            (PlannedChange::Recreated(why), ..) => vec![format!("would be recreated: {why}")],
+            (PlannedChange::Applied, Some(live), Some(after)) => {
                 let Some(wanted) = plan.objects().find(|it| it.target == *target) else { return Vec::new() };
                 let of_helm = self.helm.objects.iter().rfind(|it| it.target == *target);
                 adoption::disruptive_changes(wanted, of_helm.map_or(&Value::Null, |it| &it.object), live, after)
@@ -99,7 +99,7 @@ impl<'a> Adoption<'a> {
 /// Why an object cannot be applied at all, and the remedy. Messages of the API server are left out: they quote values.
 fn obstacle(object: &Foreseen) -> Option<(String, String)> {
     let (difference, hint) = match &object.outlook {
-        Outlook::Conflict => {
+        PlannedChange::Conflict => {
             let open = object.fields.iter().filter(|it| it.settlement.is_none());
             let fields: Vec<_> = open.map(|it| format!("{} was changed by {:?}", it.field, it.manager)).collect();
             let hint = format!(
@@ -107,7 +107,7 @@ fn obstacle(object: &Foreseen) -> Option<(String, String)> {
             );
             return Some((fields.join(", "), hint));
         }
-        Outlook::Refused { reason, message } => match reason.as_str() {
+        PlannedChange::Refused { reason, message } => match reason.as_str() {
             "ObjectNotOwned" => (message.clone(), "delete the object, or leave it out of the release"),
             "UnsafeDefinition" => (message.clone(), "use a chart whose CRD has all installed versions"),
             // A new object may depend on another new one, which a dry run does not create.

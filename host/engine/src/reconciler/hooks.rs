@@ -11,7 +11,7 @@ use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
-use barbless_domain::operation::{Half, OUTCOME_UNKNOWN, Operation, OperationResult};
+use barbless_domain::operation::{OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage, ValuesChange};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
@@ -135,12 +135,12 @@ impl Refusal {
                 let message = format!(
                     "hook '{hook}': what it asked for was not carried out within {} s: {}",
                     SETTLING.as_secs(),
-                    Half(results)
+                    PartialResult(results)
                 );
                 let hint = "does the API server answer? a hook that asks for fewer operations at once needs less time";
                 Self::Late(Failure::new("HookNotSettled", message).hint(hint))
             }
-            Interruption::Stopped(cause) => Self::Stopped(format!("{cause}: {}", Half(results))),
+            Interruption::Stopped(cause) => Self::Stopped(format!("{cause}: {}", PartialResult(results))),
         }
     }
 }

@@ -29,7 +29,7 @@ pub struct HookTestRunner {
 }
 
 /// What came of a run.
-pub struct Tried {
+pub struct HookTestResult {
     /// As the hook left it.
     pub outcome: RunOutcome,
     /// What would be carried out, or would have been if nothing had been refused; with their namespaces.
@@ -98,7 +98,7 @@ impl HookTestRunner {
     ///
     /// # Errors
     /// If no component has the hook.
-    pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<Tried, Failure> {
+    pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<HookTestResult, Failure> {
         let hook = &input.hook;
         let component = self.package.components.get(hook);
         let component =
@@ -123,7 +123,7 @@ impl HookTestRunner {
                 Err(failure) => refused = Some(failure),
             }
         }
-        Ok(Tried { outcome, operations, refused, values: after })
+        Ok(HookTestResult { outcome, operations, refused, values: after })
     }
 
     fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, ModuleConfigSpec};
 use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
-use barbless_domain::converge::{ModuleId, Wish};
+use barbless_domain::converge::{DesiredState, ModuleId};
 use barbless_domain::event::{Desired, Failure, RefusedRequest};
 use barbless_domain::package::nearest;
 use barbless_domain::values::{SETTINGS, effective_settings};
@@ -58,7 +58,7 @@ pub(super) async fn follow(
     shared: &Shared,
     modules: &Modules,
     started: &BTreeMap<ModuleId, SeenModule>,
-    changes: mpsc::Sender<Vec<(ModuleId, Wish)>>,
+    changes: mpsc::Sender<Vec<(ModuleId, DesiredState)>>,
 ) {
     let mut configs = Objects::watch(&shared.cluster, MODULE_CONFIG, Config::of);
     let mut objects = Objects::watch(&shared.cluster, MODULE, SeenModule::of);
@@ -155,10 +155,10 @@ async fn report(shared: &Shared, name: &str, Judged { config, verdict }: &Judged
 }
 
 /// `first` is the Module as the loop found it, `before` what was wanted until now.
-fn wish(first: &SeenModule, seen: &SeenModule, judged: Option<&Judged>, before: Option<&Wish>) -> Wish {
+fn wish(first: &SeenModule, seen: &SeenModule, judged: Option<&Judged>, before: Option<&DesiredState>) -> DesiredState {
     let Desired { version, recorded, .. } = first.desired.clone();
     let mut desired = Desired { version, recorded, settings: json!({}), ..seen.desired.clone() };
-    let Some(Judged { config, verdict }) = judged else { return Wish { enabled: None, desired } };
+    let Some(Judged { config, verdict }) = judged else { return DesiredState { enabled: None, desired } };
     desired.settings = match verdict {
         Ok((_, settings)) => settings.clone(),
         Err(failure) => {
@@ -170,5 +170,5 @@ fn wish(first: &SeenModule, seen: &SeenModule, judged: Option<&Judged>, before: 
     // What cannot be read switches nothing, and changes no object.
     desired.maintenance = config.spec.as_ref().is_none_or(|spec| spec.maintenance.is_some());
     let enabled = config.spec.as_ref().map_or(Some(seen.applied.is_some()), |spec| spec.enabled);
-    Wish { enabled, desired }
+    DesiredState { enabled, desired }
 }

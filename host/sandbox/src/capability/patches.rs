@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::text::shown;
 
 pub(super) const CAPABILITY: Capability =
-    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: record };
+    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record };
 
 fn record(state: &mut State, outcome: &mut RunOutcome) {
     let (operations, malformed) = std::mem::take(&mut state.patches).read();

@@ -22,7 +22,7 @@ use crate::local_package::{self, Script};
 const DATA_FILE: &str = "devcluster.redb";
 
 /// A cluster, and what it says about the application.
-pub(super) struct Ground {
+pub(super) struct TargetCluster {
     /// Talks to it.
     pub(super) client: kube::Client,
     /// The cluster, in words.
@@ -34,7 +34,7 @@ pub(super) struct Ground {
     _copy: Option<tempfile::TempDir>,
 }
 
-impl Ground {
+impl TargetCluster {
     /// Whether the cluster exists for this plan only.
     pub(super) fn is_temporary(&self) -> bool {
         self.devcluster.is_some()
@@ -54,7 +54,7 @@ pub(super) async fn open(
     id: &ApplicationId,
     package: (&str, &str),
     script: Script,
-) -> Result<Ground, Report> {
+) -> Result<TargetCluster, Report> {
     let from_environment = std::env::var_os("KUBECONFIG").is_some_and(|value| !value.is_empty());
     if args.kubeconfig.is_some() || args.context.is_some() {
         return real(args, id, script).await;
@@ -70,7 +70,7 @@ pub(super) async fn open(
     }
 }
 
-async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground, Report> {
+async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<TargetCluster, Report> {
     let (client, words) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let cluster = Cluster::new(barbless_cluster::harmless(client.clone()));
     let said = said(&cluster, id).await?;
@@ -79,7 +79,7 @@ async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<Ground,
         Some(_) => Value::Object(script.settings),
         None => said.settings,
     };
-    Ok(Ground { client, words, said: RunOutput { settings, ..said }, devcluster: None, _copy: None })
+    Ok(TargetCluster { client, words, said: RunOutput { settings, ..said }, devcluster: None, _copy: None })
 }
 
 /// What the `Application` of a cluster says.
@@ -116,7 +116,7 @@ async fn development(
     id: &ApplicationId,
     (package, version): (&str, &str),
     script: Script,
-) -> Result<Ground, Report> {
+) -> Result<TargetCluster, Report> {
     let config = Config {
         data_dir: copy.as_ref().map(|copy| copy.path().to_owned()),
         // Nothing changes while the plan is made.
@@ -131,7 +131,7 @@ async fn development(
     // The cluster is a copy, so this is done for real: what users have set by other means stays, as in `barbless dev`.
     let applied = cluster.create_application(id, package, version, &Value::Object(script.settings)).await;
     let said = RunOutput { settings: applied?.desired.settings, ..said };
-    Ok(Ground { client, words, said, devcluster: Some(devcluster), _copy: copy })
+    Ok(TargetCluster { client, words, said, devcluster: Some(devcluster), _copy: copy })
 }
 
 /// Copies the data of a kept cluster, which must not be in use.

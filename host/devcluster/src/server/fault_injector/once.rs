@@ -13,7 +13,7 @@ const DEEDS_MAX: usize = 65_536;
 
 /// A write that was carried out.
 #[derive(Debug, Clone)]
-pub(super) struct Deed {
+pub(super) struct CommittedWrite {
     number: u64,
     what: String,
     /// The object, by its address.
@@ -29,7 +29,7 @@ pub(super) struct Deed {
     content: u64,
 }
 
-impl Deed {
+impl CommittedWrite {
     pub(super) fn of(number: u64, asked: &Asked, status: StatusCode, answer: &Value, lost: bool) -> Self {
         let metadata = |field: &str| text(answer, &["metadata", field]).to_owned();
         let address = asked.what.split_once(' ').map_or("", |(_, address)| address);
@@ -81,10 +81,10 @@ fn content(object: &Value) -> u64 {
 
 /// The newest writes.
 #[derive(Debug, Default)]
-pub(super) struct Deeds(VecDeque<Deed>);
+pub(super) struct Deeds(VecDeque<CommittedWrite>);
 
 impl Deeds {
-    pub(super) fn add(&mut self, deed: Deed) {
+    pub(super) fn add(&mut self, deed: CommittedWrite) {
         if self.0.len() >= DEEDS_MAX {
             self.0.pop_front();
         }

@@ -35,7 +35,7 @@ fn named(name: &str) -> Value {
 async fn the_seed_and_the_number_decide() {
     let run = async |seed: u64| {
         let cluster = cluster().await;
-        let weather = Weather::new(seed, Odds { delay: 0, ..Odds::default() });
+        let weather = FaultInjector::new(seed, FaultRates { delay: 0, ..FaultRates::default() });
         let router = weather.over(cluster.router());
         for n in 0..300 {
             answer(&router, "POST", COLLECTION, named(&format!("m{n}"))).await;
@@ -45,15 +45,15 @@ async fn the_seed_and_the_number_decide() {
     let (first, again, other) = (run(7).await, run(7).await, run(8).await);
     assert_eq!(first, again);
     assert_ne!(first, other);
-    let kinds: BTreeSet<Blow> = first.iter().map(|struck| struck.blow).collect();
-    let wanted = [Blow::Internal, Blow::Cut, Blow::Lost];
-    assert!(wanted.iter().all(|kind| kinds.contains(kind)) && !kinds.contains(&Blow::Conflict), "{kinds:?}");
+    let kinds: BTreeSet<FaultKind> = first.iter().map(|struck| struck.blow).collect();
+    let wanted = [FaultKind::Internal, FaultKind::Cut, FaultKind::Lost];
+    assert!(wanted.iter().all(|kind| kinds.contains(kind)) && !kinds.contains(&FaultKind::Conflict), "{kinds:?}");
 }
 
 #[tokio::test]
 async fn nothing_is_hit_too_often_in_a_row() {
     let cluster = cluster().await;
-    let weather = Weather::new(1, Odds { internal: 10_000, ..Odds::CALM });
+    let weather = FaultInjector::new(1, FaultRates { internal: 10_000, ..FaultRates::CALM });
     let router = weather.over(cluster.router());
     let mut seen = Vec::new();
     for _ in 0..8 {
@@ -66,13 +66,13 @@ async fn nothing_is_hit_too_often_in_a_row() {
 async fn a_lost_answer_leaves_its_write_and_a_cut_connection_does_not() {
     let cluster = cluster().await;
     let calm = cluster.router();
-    let lossy = Weather::new(3, Odds { lost: 10_000, ..Odds::CALM });
+    let lossy = FaultInjector::new(3, FaultRates { lost: 10_000, ..FaultRates::CALM });
     let (status, _) = answer(&lossy.over(cluster.router()), "POST", COLLECTION, named("lost")).await;
     assert!(matches!(status, 200 | 504));
     assert_eq!(answer(&calm, "GET", &format!("{COLLECTION}/lost"), Value::Null).await.0, 200);
     let written = cluster.writes();
     assert_eq!((written[0].lost, written[0].status), (true, Some(201)));
-    let cutting = Weather::new(3, Odds { cut: 10_000, ..Odds::CALM });
+    let cutting = FaultInjector::new(3, FaultRates { cut: 10_000, ..FaultRates::CALM });
     assert_eq!(answer(&cutting.over(cluster.router()), "POST", COLLECTION, named("cut")).await.1, None);
     assert_eq!(answer(&calm, "GET", &format!("{COLLECTION}/cut"), Value::Null).await.0, 404);
 }
@@ -80,7 +80,8 @@ async fn a_lost_answer_leaves_its_write_and_a_cut_connection_does_not() {
 #[tokio::test]
 async fn only_writes_over_a_version_meet_conflicts_and_only_reads_of_the_cache_are_stale() {
     let cluster = cluster().await;
-    let router = Weather::new(5, Odds { conflict: 10_000, stale: 10_000, ..Odds::CALM }).over(cluster.router());
+    let router = FaultInjector::new(5, FaultRates { conflict: 10_000, stale: 10_000, ..FaultRates::CALM })
+        .over(cluster.router());
     let (status, made) = answer(&router, "POST", COLLECTION, named("a")).await;
     assert_eq!(status, 201);
     let address = format!("{COLLECTION}/a");
@@ -101,9 +102,10 @@ async fn watches_end_break_off_and_are_too_old() {
     let calm = cluster.router();
     answer(&calm, "POST", COLLECTION, named("a")).await;
     let watch = |from: &str| format!("{COLLECTION}?watch=1&resourceVersion={from}");
-    let seen = async |odds: Odds, from: &str, seed: u64| {
+    let seen = async |odds: FaultRates, from: &str, seed: u64| {
         let response =
-            ask(Weather::new(seed, odds).over(cluster.router()), request("GET", &watch(from), &Value::Null)).await;
+            ask(FaultInjector::new(seed, odds).over(cluster.router()), request("GET", &watch(from), &Value::Null))
+                .await;
         let (status, mut body) = (response.status().as_u16(), response.into_body());
         let mut text = String::new();
         let whole = loop {
@@ -115,7 +117,7 @@ async fn watches_end_break_off_and_are_too_old() {
         };
         (status, text, whole)
     };
-    let (_, text, whole) = seen(Odds { watch_ended: 10_000, ..Odds::CALM }, "0", 1).await;
+    let (_, text, whole) = seen(FaultRates { watch_ended: 10_000, ..FaultRates::CALM }, "0", 1).await;
     assert!(text.contains("ADDED") && whole);
     let writer = async {
         for n in 0..40 {
@@ -123,10 +125,10 @@ async fn watches_end_break_off_and_are_too_old() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    let broken = seen(Odds { watch_broken: 10_000, ..Odds::CALM }, "0", 2);
+    let broken = seen(FaultRates { watch_broken: 10_000, ..FaultRates::CALM }, "0", 2);
     let (_, (_, text, whole)) = tokio::join!(writer, broken);
     assert!(!whole && !text.ends_with('\n'), "in the middle of an event: {text}");
-    let expired = Odds { expired: 10_000, ..Odds::CALM };
+    let expired = FaultRates { expired: 10_000, ..FaultRates::CALM };
     let mut ways = BTreeMap::new();
     for seed in 0..20 {
         let (status, text, _) = seen(expired, "1", seed).await;
@@ -158,7 +160,7 @@ async fn writes_that_were_made_twice_are_found() {
         ("what runs once", "POST", pods.to_owned(), pod, Some("made what runs once a second time")),
     ] {
         // Every first try is lost and no second one.
-        let weather = Weather::new(9, Odds { lost: 10_000, ..Odds::CALM });
+        let weather = FaultInjector::new(9, FaultRates { lost: 10_000, ..FaultRates::CALM });
         let router = weather.over(cluster.router());
         answer(&router, method, &address, body.clone()).await;
         assert_eq!(weather.made_twice(), [""; 0], "{what}: so far it was made once");
@@ -180,7 +182,7 @@ async fn a_pod_may_be_created_again_once_a_conflict_has_shown_that_it_exists() {
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
                      "spec": {"containers": [{"name": "c", "image": "i"}], "terminationGracePeriodSeconds": 0}});
     let pods = "/api/v1/namespaces/default/pods";
-    let weather = Weather::new(9, Odds { lost: 10_000, ..Odds::CALM });
+    let weather = FaultInjector::new(9, FaultRates { lost: 10_000, ..FaultRates::CALM });
     let router = weather.over(cluster.router());
     for attempt in 0..=IN_A_ROW {
         let (status, body) = answer(&router, "POST", pods, pod.clone()).await;

@@ -27,20 +27,20 @@ use crate::reconciler::Handle;
 /// What a module keeps between requests.
 #[derive(Default)]
 pub(in crate::reconciler) struct Serving {
-    admissions: Turnstile,
+    admissions: ConcurrencyLimiter,
     /// Apart, because an admission may wait for a list that waits for a conversion.
-    conversions: Turnstile,
+    conversions: ConcurrencyLimiter,
     /// By group and plural, of the resources that its rules name.
     pub(super) kinds: Mutex<BTreeMap<(String, String), (Gvk, Scope)>>,
     pub(super) lists: Lists,
 }
 
-struct Turnstile {
+struct ConcurrencyLimiter {
     waiting: Semaphore,
     working: Arc<Semaphore>,
 }
 
-impl Default for Turnstile {
+impl Default for ConcurrencyLimiter {
     fn default() -> Self {
         Self {
             waiting: Semaphore::new(WEBHOOK_REQUESTS - WEBHOOK_RUNS),
@@ -49,7 +49,7 @@ impl Default for Turnstile {
     }
 }
 
-impl Turnstile {
+impl ConcurrencyLimiter {
     /// Waits for a turn, and only then parses the request.
     async fn enter(&self, body: Bytes, deadline: Instant) -> Result<(Value, OwnedSemaphorePermit), Failure> {
         let overloaded =
@@ -148,7 +148,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn few_requests_work_more_wait_and_the_rest_is_refused_at_once() {
-        let (turnstile, deadline) = (Turnstile::default(), Instant::now() + Duration::from_secs(8));
+        let (turnstile, deadline) = (ConcurrencyLimiter::default(), Instant::now() + Duration::from_secs(8));
         let enter = || Box::pin(turnstile.enter(Bytes::from_static(b"{}"), deadline));
         let mut working = futures::future::try_join_all((0..WEBHOOK_RUNS).map(|_| enter())).await.unwrap();
         let mut waiting = Vec::from_iter((WEBHOOK_RUNS..WEBHOOK_REQUESTS).map(|_| enter()));
