@@ -192,12 +192,13 @@ fn crates_know_only_those_that_the_design_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("barbless-yaml", [].as_slice()),
         ("barbless-goregex", &[]),
-        ("barbless-domain", &["barbless-yaml"]),
+        ("barbless-compat", &[]),
+        ("barbless-domain", &["barbless-compat", "barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain"]),
         ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
-        ("barbless-template", &["barbless-goregex", "barbless-yaml"]),
+        ("barbless-template", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
-        ("barbless-devcluster", &["barbless-goregex", "barbless-yaml"]),
+        ("barbless-devcluster", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
     ]);
@@ -368,25 +369,6 @@ fn nothing_outside_tests_gives_up() {
         }
     }
     none(&findings, "code that gives up");
-}
-
-/// Templates and releases may not know each other, so Helm's two orders stand in both.
-#[test]
-fn templates_and_releases_order_kinds_alike() {
-    use barbless_domain::release;
-    use barbless_template as template;
-    let mut findings = Vec::new();
-    let mut compare = |order: &str, kinds: &[&str], rank: fn(&str) -> usize| {
-        // A kind that no list has shows the length of the other list.
-        for (place, kind) in kinds.iter().copied().chain(["NoSuchKind"]).enumerate() {
-            if rank(kind) != place {
-                findings.push(format!("{order}: {kind} is at {place} in templates and at {} in releases", rank(kind)));
-            }
-        }
-    };
-    compare("installation", template::install_order(), release::install_rank);
-    compare("removal", template::uninstall_order(), release::remove_rank);
-    none(&findings, "kinds in two orders");
 }
 
 #[test]
