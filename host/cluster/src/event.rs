@@ -67,7 +67,7 @@ impl Cluster {
             hasher.update(part.as_bytes());
             hasher.update([0]);
         }
-        let hash: String = hasher.finalize().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let hash = hex::encode(&hasher.finalize()[..8]);
         let about = crate::application::reference(application);
         let target = ObjectRef {
             gvk: barbless_domain::identity::Gvk {

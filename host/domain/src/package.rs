@@ -223,14 +223,7 @@ impl PackageSource {
 /// `sha256:` and the digest in hexadecimal.
 #[must_use]
 pub fn hex(digest: &[u8]) -> String {
-    use fmt::Write as _;
-    let mut text = String::with_capacity(7 + digest.len() * 2);
-    text.push_str("sha256:");
-    for byte in digest {
-        let outcome = write!(text, "{byte:02x}");
-        debug_assert!(outcome.is_ok(), "writing to a string cannot fail");
-    }
-    text
+    format!("sha256:{}", hex::encode(digest))
 }
 
 /// A package of which everything but its components and templates has been checked.

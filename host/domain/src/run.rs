@@ -588,7 +588,11 @@ impl InputOutline {
         let outline = |state: &SnapshotState| match state {
             SnapshotState::Ready(snapshot) => {
                 let sum = snapshot.sum();
-                SnapshotOutline::Ready { sha256: hex(&sum.digest), objects: snapshot.items.len(), bytes: sum.bytes }
+                SnapshotOutline::Ready {
+                    sha256: hex::encode(sum.digest),
+                    objects: snapshot.items.len(),
+                    bytes: sum.bytes,
+                }
             }
             SnapshotState::NotSynchronised(reason) => {
                 SnapshotOutline::NotSynchronised { not_synchronised: reason.clone() }
@@ -600,33 +604,21 @@ impl InputOutline {
             values,
             settings,
             snapshots: input.snapshots.iter().map(|(name, state)| (name.clone(), outline(state))).collect(),
-            seed: hex(&input.seed),
+            seed: hex::encode(input.seed),
         }
     }
 
     /// `sha256:…` of the whole input.
     #[must_use]
     pub fn digest(&self, hook: &str, trigger: &Trigger, attempt: u32, now_unix_ms: u64) -> String {
-        format!("sha256:{}", hex(&Sum::of(&(self, hook, trigger, attempt, now_unix_ms)).digest))
+        format!("sha256:{}", hex::encode(Sum::of(&(self, hook, trigger, attempt, now_unix_ms)).digest))
     }
 
     /// The seed, unless the text is none.
     #[must_use]
     pub fn seed(&self) -> Option<[u8; 32]> {
-        let digits = self.seed.as_bytes();
-        let mut seed = [0; 32];
-        if digits.len() != 2 * seed.len() || !digits.iter().all(u8::is_ascii_hexdigit) {
-            return None;
-        }
-        for (byte, pair) in seed.iter_mut().zip(digits.chunks_exact(2)) {
-            *byte = u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()?;
-        }
-        Some(seed)
+        hex::FromHex::from_hex(&self.seed).ok()
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

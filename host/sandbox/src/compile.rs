@@ -111,7 +111,7 @@ impl Workshop {
     /// Compiles a component of our own, which need not speak the contract and need not fit into the limits of those that
     /// do.
     pub(crate) async fn make_own(&self, wasm: &'static [u8]) -> Result<Component, LoadError> {
-        let digest = hex(&Sha256::digest(wasm));
+        let digest = hex::encode(Sha256::digest(wasm));
         let kept = {
             let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
             self.off_thread(move || Ok(tools.cache.as_ref().and_then(|cache| cache.load(&tools.engine, &digest))))
@@ -242,7 +242,7 @@ struct Looked {
 impl Tools {
     fn look(&self, wasm: &[u8]) -> Result<Looked, LoadError> {
         let scan = inspect::scan(wasm, &self.limits)?;
-        let digest = hex(&Sha256::digest(wasm));
+        let digest = hex::encode(Sha256::digest(wasm));
         let kept = self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest));
         if kept.is_none() {
             // What is in the cache was valid when it was put there.
@@ -264,16 +264,7 @@ fn told(error: &wasmtime::Error) -> String {
 
 /// `sha256:…` of bytes.
 pub(crate) fn digest_of(bytes: &[u8]) -> String {
-    format!("sha256:{}", hex(&Sha256::digest(bytes)))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }
 
 /// The compiler: what the child process of [`Compiler::Child`] does and nothing else.

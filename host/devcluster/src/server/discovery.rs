@@ -128,7 +128,7 @@ pub(super) fn aggregated(table: &Table, core: bool) -> Response {
     let items = names.into_iter().map(|group| aggregated_group(table, group)).collect::<Vec<_>>();
     let body = json!({"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items});
     let text = body.to_string();
-    let tag = Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02X}")).collect::<String>();
+    let tag = hex::encode_upper(Sha256::digest(text.as_bytes()));
     ([(header::CONTENT_TYPE, AGGREGATED.to_owned()), (header::ETAG, format!("\"{tag}\""))], text).into_response()
 }
 

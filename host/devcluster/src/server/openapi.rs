@@ -30,7 +30,7 @@ pub(super) fn index(table: &Table) -> Value {
                 hash.update(schema.to_string());
             }
         }
-        let tag = hash.finalize().iter().map(|byte| format!("{byte:02X}")).collect::<String>();
+        let tag = hex::encode_upper(hash.finalize());
         paths.insert(path.clone(), json!({"serverRelativeURL": format!("/openapi/v3/{path}?hash={tag}")}));
     }
     json!({"paths": paths})

@@ -22,12 +22,7 @@ pub fn digest<'a>(objects: impl IntoIterator<Item = &'a Value>) -> String {
         hasher.update(text.as_bytes());
         hasher.update(b"\n");
     }
-    let mut digest = String::from("sha256:");
-    for byte in hasher.finalize() {
-        // Writing to a String cannot fail.
-        let _ = write!(digest, "{byte:02x}");
-    }
-    digest
+    crate::package::hex(&hasher.finalize())
 }
 
 /// Writes JSON with sorted keys and no blanks.

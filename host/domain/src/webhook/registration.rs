@@ -94,7 +94,7 @@ pub fn unlabel(definition: &mut Value) {
 impl Endpoint {
     /// Half of a SHA-256, which unlike a whole one cannot be extended.
     fn token(&self, route: &Route) -> String {
-        Sum::of(&(&self.key, route)).digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(&Sum::of(&(&self.key, route)).digest[..16])
     }
 
     /// Whether the caller has the token of this webhook. Digests are compared, so the time tells nothing.

@@ -17,7 +17,6 @@ use sha2::{Digest as _, Sha256};
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
-use super::hex;
 use crate::error::{LoadError, SandboxError};
 
 /// Bytes of the key, and of the digest at the end of a file.
@@ -250,5 +249,5 @@ fn fingerprint(engine: &Engine) -> String {
     }
     let mut sha = Sha(Sha256::new());
     engine.precompile_compatibility_hash().hash(&mut sha);
-    hex(sha.0.finalize().get(..16).unwrap_or_default())
+    hex::encode(sha.0.finalize().get(..16).unwrap_or_default())
 }

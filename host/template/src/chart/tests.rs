@@ -109,23 +109,43 @@ fn a_version_that_is_none_is_refused_as_helm_does() {
 }
 
 pub(crate) fn tar_of(files: &[(&str, impl AsRef<[u8]>)]) -> Vec<u8> {
-    use std::io::Write as _;
-    let mut tar = Vec::new();
-    for (path, text) in files {
-        let text = text.as_ref();
-        let mut header = [0_u8; 512];
-        header[..path.len()].copy_from_slice(path.as_bytes());
-        header[124..135].copy_from_slice(format!("{:011o}", text.len()).as_bytes());
-        header[156] = b'0';
-        header[257..262].copy_from_slice(b"ustar");
-        tar.extend_from_slice(&header);
-        tar.extend_from_slice(text);
-        tar.resize(tar.len().next_multiple_of(512), 0);
+    let mut tar = tar::Builder::new(Vec::new());
+    for (path, content) in files {
+        let mut header = tar::Header::new_ustar();
+        // `set_path` would reject the illegal paths.
+        header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
+        header.set_size(content.as_ref().len() as u64);
+        header.set_cksum();
+        tar.append(&header, content.as_ref()).unwrap();
     }
-    tar.resize(tar.len() + 1024, 0);
+    gzip(&tar.into_inner().unwrap())
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut gz = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    gz.write_all(&tar).unwrap();
+    std::io::Write::write_all(&mut gz, bytes).unwrap();
     gz.finish().unwrap()
+}
+
+#[test]
+fn archives_may_have_long_names_and_links_but_not_truncated_files() {
+    let unpack = |tar: &[u8]| super::archive::unpack(&gzip(tar), &crate::Limits::default());
+    let archive = |pax_path: &str| {
+        let mut tar = tar::Builder::new(Vec::new());
+        let mut header = tar::Header::new_gnu();
+        header.set_size(1);
+        tar.append_data(&mut header, format!("s/{}", "g".repeat(200)), &b"1"[..]).unwrap();
+        tar.append_pax_extensions([("path", pax_path.as_bytes())]).unwrap();
+        tar.append_data(&mut header, "s/short", &b"2"[..]).unwrap();
+        header.set_size(0);
+        header.set_entry_type(tar::EntryType::Symlink);
+        tar.append_link(&mut header, "s/link", "../outside").unwrap();
+        tar.into_inner().unwrap()
+    };
+    let expected = BTreeMap::from([("g".repeat(200), b"1".to_vec()), ("pax".to_owned(), b"2".to_vec())]);
+    assert_eq!(unpack(&archive("s/pax")), Ok(expected));
+    assert_eq!(unpack(&archive("/pax")).unwrap_err(), "the archive has an illegal path: /pax");
+    assert_eq!(unpack(&archive("s/pax")[..3 * 512]).unwrap_err(), "the archive is truncated");
 }
 
 #[test]

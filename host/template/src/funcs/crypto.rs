@@ -16,9 +16,9 @@ const BCRYPT_COST: u32 = 10;
 const BCRYPT_COST_MIN: u32 = 4;
 
 pub(super) const FUNCTIONS: &[Entry] = &[
-    ("sha1sum", "s", |call, args| digest(call, args, |bytes| hex(&sha1::Sha1::digest(bytes)))),
-    ("sha256sum", "s", |call, args| digest(call, args, |bytes| hex(&sha2::Sha256::digest(bytes)))),
-    ("sha512sum", "s", |call, args| digest(call, args, |bytes| hex(&sha2::Sha512::digest(bytes)))),
+    ("sha1sum", "s", |call, args| digest(call, args, |bytes| hex::encode(sha1::Sha1::digest(bytes)))),
+    ("sha256sum", "s", |call, args| digest(call, args, |bytes| hex::encode(sha2::Sha256::digest(bytes)))),
+    ("sha512sum", "s", |call, args| digest(call, args, |bytes| hex::encode(sha2::Sha512::digest(bytes)))),
     ("adler32sum", "s", |call, args| digest(call, args, |bytes| adler32(bytes).to_string())),
     ("bcrypt", "s", |call, args| {
         let hash = bcrypt(call, bytes(args, 0))?;
@@ -35,14 +35,6 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("encryptAES", "ss", aes_cbc::encrypt),
     ("decryptAES", "ss", aes_cbc::decrypt),
 ];
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
-        let _ = write!(out, "{byte:02x}");
-        out
-    })
-}
 
 fn digest(call: &mut Call<'_, '_>, args: &[Value], digest: fn(&[u8]) -> String) -> Answer {
     let text = bytes(args, 0);

@@ -93,7 +93,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
             }
         }
     }),
-    ("b32enc", "s", |call, args| call.text(base32_encode(bytes(args, 0)))),
+    ("b32enc", "s", |call, args| call.text(data_encoding::BASE32.encode(bytes(args, 0)))),
     ("b32dec", "s", |call, args| match base32_decode(s(args, 0)) {
         Ok(bytes) => call.text(bytes),
         Err(at) => call.text(format!("illegal base32 data at input byte {at}")),
@@ -158,39 +158,18 @@ fn from_yaml(call: &mut Call<'_, '_>, text: &[u8]) -> Result<Result<serde_json::
     }
 }
 
-const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-
-fn base32_encode(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len().div_ceil(5) * 8);
-    for chunk in bytes.chunks(5) {
-        let mut group = [0_u8; 5];
-        group[..chunk.len()].copy_from_slice(chunk);
-        let bits = group.iter().fold(0_u64, |bits, byte| bits << 8 | u64::from(*byte));
-        let used = (chunk.len() * 8).div_ceil(5);
-        for i in 0..8 {
-            if i < used {
-                out.push(char::from(BASE32[(bits >> (35 - 5 * i)) as usize & 31]));
-            } else {
-                out.push('=');
-            }
-        }
-    }
-    out
-}
-
+/// The error is an offset into the text without line breaks.
 fn base32_decode(text: &str) -> Result<Vec<u8>, usize> {
-    let compact: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
+    let compact = text.replace(['\r', '\n'], "");
     let body = compact.trim_end_matches('=');
-    let (mut bits, mut count, mut out) = (0_u32, 0, Vec::new());
-    for (i, byte) in body.bytes().enumerate() {
-        let digit = BASE32.iter().position(|b| *b == byte).ok_or(i)?;
-        bits = bits << 5 | digit as u32;
-        count += 5;
-        if count >= 8 {
-            count -= 8;
-            out.push((bits >> count) as u8);
-            bits &= (1 << count) - 1;
-        }
+    // Go reports a bad symbol before a bad length, and ignores unused bits.
+    let mut specification = data_encoding::BASE32_NOPAD.specification();
+    specification.check_trailing_bits = false;
+    if let Some(at) = body.find(|c| !specification.symbols.contains(c)) {
+        return Err(at);
     }
-    if compact.len().is_multiple_of(8) { Ok(out) } else { Err(compact.len()) }
+    if !compact.len().is_multiple_of(8) {
+        return Err(compact.len());
+    }
+    specification.encoding().ok().and_then(|base32| base32.decode(body.as_bytes()).ok()).ok_or(body.len())
 }

@@ -46,7 +46,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
         call.run.rng.fill_bytes(&mut b);
         b[6] = b[6] & 0x0f | 0x40;
         b[8] = b[8] & 0x3f | 0x80;
-        let hex = super::crypto::hex(&b);
+        let hex = hex::encode(b);
         call.text(format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]))
     }),
 ];

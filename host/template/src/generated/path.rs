@@ -5,7 +5,7 @@ use std::rc::Rc;
 use bstr::ByteSlice as _;
 use sha2::{Digest as _, Sha256};
 
-use crate::{funcs::crypto::hex, parse::ast::Tree, string::ByteString, value::Value};
+use crate::{parse::ast::Tree, string::ByteString, value::Value};
 
 /// String fields of one loop item that are compared.
 const TRAITS_MAX: usize = 16;
@@ -87,5 +87,5 @@ pub(super) fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> [u8; 
 }
 
 pub(super) fn short_digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> String {
-    hex(&digest(parts)[..12])
+    hex::encode(&digest(parts)[..12])
 }

@@ -46,7 +46,7 @@ fn digest(files: &Files, values: Json) -> String {
     }
     let notes = rendered.notes.as_deref().unwrap_or_default();
     write!(text, "manifest\n{}\nnotes\n{notes}\n", rendered.helm_manifest()).unwrap();
-    sha2::Sha256::digest(text).iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"))
+    hex::encode(sha2::Sha256::digest(text))
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use aes::{
     Aes256,
-    cipher::{BlockCipherDecrypt as _, BlockCipherEncrypt as _, KeyInit as _},
+    cipher::{Array, BlockModeDecrypt as _, BlockModeEncrypt as _, KeyIvInit as _},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rand_chacha::rand_core::Rng as _;
@@ -15,12 +15,12 @@ use crate::{
 
 const BLOCK: usize = 16;
 
-fn cipher(password: &[u8]) -> Aes256 {
+fn key(password: &[u8]) -> aes::cipher::Key<Aes256> {
     let mut key = [0_u8; 32];
     for (slot, byte) in key.iter_mut().zip(password.iter().copied()) {
         *slot = byte;
     }
-    Aes256::new(&key.into())
+    key.into()
 }
 
 pub(super) fn encrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
@@ -30,21 +30,12 @@ pub(super) fn encrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     }
     call.run.charge(text.len() as u64 / 16)?;
     call.run.string(text.len() * 2)?;
-    let cipher = cipher(bytes(args, 0));
-    let mut previous = [0_u8; BLOCK];
-    call.run.rng.fill_bytes(&mut previous);
-    let mut content = text.to_vec();
-    let padding = BLOCK - content.len() % BLOCK;
-    content.resize(content.len() + padding, padding as u8);
-    let mut out = previous.to_vec();
-    for chunk in content.as_chunks::<BLOCK>().0 {
-        let mut block = *chunk;
-        block.iter_mut().zip(previous).for_each(|(byte, mask)| *byte ^= mask);
-        let mut array = block.into();
-        cipher.encrypt_block(&mut array);
-        previous = array.into();
-        out.extend_from_slice(&previous);
-    }
+    let mut iv = [0_u8; BLOCK];
+    call.run.rng.fill_bytes(&mut iv);
+    let padding = BLOCK - text.len() % BLOCK;
+    let mut out = [&iv[..], text, &[padding as u8; BLOCK][..padding]].concat();
+    let (blocks, _) = Array::slice_as_chunks_mut(&mut out[BLOCK..]);
+    cbc::Encryptor::<Aes256>::new(&key(bytes(args, 0)), &iv.into()).encrypt_blocks(blocks);
     call.text(STANDARD.encode(out))
 }
 
@@ -55,24 +46,17 @@ pub(super) fn decrypt(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     }
     call.run.charge(text.len() as u64 / 16)?;
     call.run.string(text.len())?;
-    let data = STANDARD.decode(text).map_err(|error| Fault::message(format!("illegal base64 data: {error}")))?;
-    let (blocks, rest) = data.as_chunks::<BLOCK>();
-    let Some((first, blocks)) = blocks.split_first().filter(|(_, more)| rest.is_empty() && !more.is_empty()) else {
+    let mut data = STANDARD.decode(text).map_err(|error| Fault::message(format!("illegal base64 data: {error}")))?;
+    let (blocks, rest) = Array::slice_as_chunks_mut(&mut data);
+    let Some((iv, blocks)) = blocks.split_first_mut().filter(|(_, more)| rest.is_empty() && !more.is_empty()) else {
         return Err(Fault::message("crypto/cipher: input not full blocks"));
     };
-    let cipher = cipher(bytes(args, 0));
-    let mut previous = *first;
-    let mut out = Vec::with_capacity(data.len());
-    for block in blocks {
-        let mut array = (*block).into();
-        cipher.decrypt_block(&mut array);
-        let plain: [u8; BLOCK] = array.into();
-        out.extend(plain.iter().zip(previous).map(|(byte, mask)| byte ^ mask));
-        previous = *block;
-    }
+    cbc::Decryptor::<Aes256>::new(&key(bytes(args, 0)), iv).decrypt_blocks(blocks);
+    // Like sprig, trust the last byte without checking the rest of the padding.
+    let out = &data[BLOCK..];
     let padding = usize::from(out.last().copied().unwrap_or(0));
     let Some(length) = out.len().checked_sub(padding) else {
-        return Err(Fault::message("the text was not encrypted with this password"));
+        return Err(Fault::message("invalid padding: wrong password or corrupt data"));
     };
     call.text(&out[..length])
 }

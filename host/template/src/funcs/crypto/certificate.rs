@@ -11,8 +11,10 @@ mod key;
 mod prime;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use inspect::Certificate;
 use key::PrivateKey;
 use rand_chacha::rand_core::Rng as _;
+use yasna::encode_der;
 
 use crate::{
     exec::Fault,
@@ -139,10 +141,9 @@ fn signed(call: &mut Call<'_, '_>, args: &[Value], key: &PrivateKey) -> Answer {
     let Object::Certificate { cert, key: signer } = &**object else {
         return Err(Fault::message("the signer is not a certificate"));
     };
-    let cert = der::from_pem(cert, "CERTIFICATE").unwrap_or_default();
-    let issuer = der::subject(&cert).ok_or_else(|| Fault::message("error parsing the certificate of the signer"))?;
+    let issuer = Certificate::from_pem(cert).ok_or_else(|| Fault::message("error parsing the signer's certificate"))?;
     let signer = PrivateKey::from_pem(call.run, signer)?;
-    issue(call, &request, key, &issuer, der::subject_key_id(&cert), &signer)
+    issue(call, &request, key, &issuer.subject, issuer.subject_key_id().as_deref(), &signer)
 }
 
 fn issue(
@@ -175,11 +176,11 @@ fn issue(
         der::extension(
             der::BASIC_CONSTRAINTS,
             true,
-            &if request.is_ca { der::sequence(&[der::boolean(true)]) } else { der::sequence(&[]) },
+            &if request.is_ca { encode_der(&(true,)) } else { der::sequence(&[]) },
         ),
     ];
     if request.is_ca {
-        extensions.push(der::extension(der::SUBJECT_KEY_ID, false, &der::octets(&key_id(&public_key))));
+        extensions.push(der::extension(der::SUBJECT_KEY_ID, false, &encode_der(&key_id(&public_key))));
     }
     // Verifiers match this with the identifier in the CA certificate, which other tools compute differently.
     let signer_key_id = key_id(&signer.public_key()?);

@@ -19,7 +19,7 @@ pub(super) fn derive_password(call: &mut Call<'_, '_>, args: &[crate::value::Val
     };
     let (password, user, site) = (bytes(args, 2), bytes(args, 3), bytes(args, 4));
     let Ok(counter) = u32::try_from(int(args, 0)) else {
-        return Err(Fault::message("the counter must fit into 32 bits"));
+        return Err(Fault::message("the counter must fit in 32 bits"));
     };
     call.run.charge(STEPS)?;
     call.run.allocate(MEMORY)?;

@@ -3,6 +3,7 @@
 use p256::ecdsa::signature::Signer as _;
 use rsa::pkcs1::{DecodeRsaPrivateKey as _, EncodeRsaPrivateKey as _, EncodeRsaPublicKey as _};
 use sha2::{Digest as _, Sha256};
+use yasna::{encode_der, models::ObjectIdentifier};
 
 use super::der;
 use crate::exec::{Fault, Run};
@@ -20,6 +21,10 @@ pub(super) enum PrivateKey {
 
 fn rsa_fault(error: impl std::fmt::Display) -> Fault {
     Fault::message(format!("unusable RSA key: {error}"))
+}
+
+fn arcs(oid: &[u8]) -> Option<Vec<u64>> {
+    yasna::decode_der::<ObjectIdentifier>(oid).ok().map(ObjectIdentifier::into_components)
 }
 
 impl PrivateKey {
@@ -46,24 +51,27 @@ impl PrivateKey {
         rsa::PrivateKey::from_pkcs1_der(bytes).ok().map(Self::Rsa)
     }
 
-    fn from_sec1(bytes: &[u8], curve: Option<&[u8]>) -> Option<Self> {
-        let fields = der::child(bytes, 0)?;
-        let secret = der::child(fields, 1)?;
-        match curve.or_else(|| der::tagged(der::tagged(fields, 0xa0)?, 0x06)).unwrap_or(der::P256) {
-            der::P256 => p256::ecdsa::SigningKey::from_slice(secret).ok().map(Self::P256),
-            der::P384 => p384::ecdsa::SigningKey::from_slice(secret).ok().map(Self::P384),
-            der::P521 => p521::ecdsa::SigningKey::from_slice(secret).ok().map(Self::P521),
+    fn from_sec1(bytes: &[u8], curve: Option<&Vec<u8>>) -> Option<Self> {
+        let fields = der::fields(bytes)?;
+        let secret = der::content(fields.get(1)?)?;
+        let curve = curve.cloned().or_else(|| der::tagged(&fields, 0));
+        match curve.and_then(|curve| arcs(&curve)).as_deref().unwrap_or(der::P256) {
+            der::P256 => p256::ecdsa::SigningKey::from_slice(&secret).ok().map(Self::P256),
+            der::P384 => p384::ecdsa::SigningKey::from_slice(&secret).ok().map(Self::P384),
+            der::P521 => p521::ecdsa::SigningKey::from_slice(&secret).ok().map(Self::P521),
             _ => None,
         }
     }
 
     fn from_pkcs8(bytes: &[u8]) -> Option<Self> {
-        let fields = der::child(bytes, 0)?;
-        let (algorithm, key) = (der::child(fields, 1)?, der::child(fields, 2)?);
-        match der::child(algorithm, 0)? {
-            der::RSA => Self::from_pkcs1(key),
-            der::EC_PUBLIC_KEY => Self::from_sec1(key, der::child(algorithm, 1)),
-            der::ED25519 => der::child(key, 0)?.try_into().ok().map(Self::Ed25519),
+        let fields = der::fields(bytes)?;
+        let (algorithm, key) = (der::fields(fields.get(1)?)?, der::content(fields.get(2)?)?);
+        match arcs(algorithm.first()?)?.as_slice() {
+            der::RSA => Self::from_pkcs1(&key),
+            // Explicit curve parameters in place of a named curve are not supported.
+            der::EC_PUBLIC_KEY if algorithm.get(1).is_some_and(|curve| arcs(curve).is_none()) => None,
+            der::EC_PUBLIC_KEY => Self::from_sec1(&key, algorithm.get(1)),
+            der::ED25519 => der::content(&key)?.as_slice().try_into().ok().map(Self::Ed25519),
             _ => None,
         }
     }
@@ -72,7 +80,7 @@ impl PrivateKey {
         let sec1 = |secret: &[u8], curve| {
             let fields = [
                 der::integer(&[1]),
-                der::octets(secret),
+                encode_der(&secret),
                 der::explicit(0, &der::oid(curve)),
                 der::explicit(1, &der::bits(0, &self.public_key()?)),
             ];
@@ -84,7 +92,8 @@ impl PrivateKey {
             Self::P384(key) => sec1(&key.to_bytes(), der::P384),
             Self::P521(key) => sec1(&key.to_bytes(), der::P521),
             Self::Ed25519(key) => {
-                let fields = [der::integer(&[0]), self.key_algorithm(), der::octets(&der::octets(key.as_bytes()))];
+                let fields =
+                    [der::integer(&[0]), self.key_algorithm(), encode_der(&encode_der(&key.as_bytes().as_slice()))];
                 Ok(der::to_pem("PRIVATE KEY", &der::sequence(&fields)))
             }
         }
@@ -104,7 +113,7 @@ impl PrivateKey {
     pub(super) fn key_algorithm(&self) -> Vec<u8> {
         let ecdsa = |curve| der::sequence(&[der::oid(der::EC_PUBLIC_KEY), der::oid(curve)]);
         match self {
-            Self::Rsa(_) => der::sequence(&[der::oid(der::RSA), der::null()]),
+            Self::Rsa(_) => der::sequence(&[der::oid(der::RSA), encode_der(&())]),
             Self::P256(_) => ecdsa(der::P256),
             Self::P384(_) => ecdsa(der::P384),
             Self::P521(_) => ecdsa(der::P521),
@@ -114,7 +123,7 @@ impl PrivateKey {
 
     pub(super) fn signature_algorithm(&self) -> Vec<u8> {
         match self {
-            Self::Rsa(_) => der::sequence(&[der::oid(der::RSA_SHA256), der::null()]),
+            Self::Rsa(_) => der::sequence(&[der::oid(der::RSA_SHA256), encode_der(&())]),
             Self::P256(_) => der::sequence(&[der::oid(der::ECDSA_SHA256)]),
             Self::P384(_) => der::sequence(&[der::oid(der::ECDSA_SHA384)]),
             Self::P521(_) => der::sequence(&[der::oid(der::ECDSA_SHA512)]),
