@@ -1,12 +1,11 @@
 //! Expressions in CEL: of CustomResourceDefinitions, and conditions of admission.
 //!
 //! The evaluator has no budget of its own and is recursive, so an expression is bounded before it runs: its text and
-//! nesting when it is parsed, its steps from its syntax tree and the variables each time ([`cost`]). Both happen on a
+//! nesting when it is parsed, its steps from its syntax tree and the variables each time ([`steps`]). Both happen on a
 //! stack made for it, and a panic of the library is an error of the expression. [`check`] finds what a compiler with types
 //! finds: fields that a schema does not have, operators on values of other types.
 
 pub(crate) mod check;
-mod cost;
 mod place;
 
 use std::{
@@ -15,6 +14,7 @@ use std::{
     sync::Arc,
 };
 
+use barbless_compat::cel::{free_names, steps, weight};
 use kube_cel::{
     KubeCelExt as _,
     cel::{
@@ -109,12 +109,10 @@ impl Expression {
         let read = place::without_double_signs(source);
         let parser = Parser::new().enable_optional_syntax(true);
         let mut tree = catch_unwind(AssertUnwindSafe(|| parser.parse(&read)))
-            .map_err(|_| "ERROR: <input>:1:1: the parser fails on this expression".to_owned())?
+            .map_err(|_| "ERROR: <input>:1:1: internal error while parsing the expression".to_owned())?
             .map_err(|errors| syntax(source, &errors))?;
         index_optionally(&mut tree);
-        let mut names = Names { bound: Vec::new(), free: BTreeSet::new() };
-        names.walk(&tree);
-        Ok(Self { tree, source: source.to_owned(), free: names.free })
+        Ok(Self { free: free_names(&tree), tree, source: source.to_owned() })
     }
 
     /// The expression with what stands for each `variables.name` in its place. `None` when it would grow beyond measure.
@@ -122,9 +120,7 @@ impl Expression {
         let trees = variables.iter().map(|(name, expression)| (name.as_str(), &expression.tree)).collect();
         let mut left = NODES_MAX;
         let tree = inline(&self.tree, &trees, &mut left)?;
-        let mut names = Names { bound: Vec::new(), free: BTreeSet::new() };
-        names.walk(&tree);
-        Some(Self { tree, source: self.source.clone(), free: names.free })
+        Some(Self { free: free_names(&tree), tree, source: self.source.clone() })
     }
 
     pub(crate) fn uses(&self, name: &str) -> bool {
@@ -134,7 +130,9 @@ impl Expression {
     /// Evaluates the expression, if the budget allows it. To be called on a deep stack.
     pub(crate) fn evaluate(&self, variables: &[Variable<'_>], budget: &mut u64) -> Result<Given, Failure> {
         let documents = variables.iter().filter_map(|v| Some((v.name, v.value.document()?))).collect::<Vec<_>>();
-        let steps = cost::steps(&self.tree, &documents);
+        // Each document is copied once, to be a variable.
+        let copies = documents.iter().map(|(_, document)| weight(document));
+        let steps = copies.fold(steps(&self.tree, &documents, &[]), u64::saturating_add);
         if steps > STEPS_MAX.min(*budget) {
             return Err(Failure::Cost);
         }
@@ -157,7 +155,7 @@ impl Expression {
             Ok(Ok(CelValue::String(text))) => Ok(Given::Text(text.to_string())),
             Ok(Ok(_)) => Ok(Given::Other),
             Ok(Err(error)) => Err(Failure::Error(describe(&error))),
-            Err(_) => Err(Failure::Error("internal error: the evaluator fails on this expression".to_owned())),
+            Err(_) => Err(Failure::Error("internal error while evaluating the expression".to_owned())),
         }
     }
 }
@@ -312,53 +310,6 @@ fn describe(error: &ExecutionError) -> String {
             _ => message.clone(),
         },
         _ => "no such overload".to_owned(),
-    }
-}
-
-/// Children of a node that are evaluated in the scope of the node.
-fn children(expression: &Expr) -> Vec<&IdedExpr> {
-    fn parts(entry: &EntryExpr) -> Vec<&IdedExpr> {
-        match entry {
-            EntryExpr::StructField(field) => vec![&field.value],
-            EntryExpr::MapEntry(entry) => vec![&entry.key, &entry.value],
-        }
-    }
-    match expression {
-        Expr::Call(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
-        Expr::List(list) => list.elements.iter().collect(),
-        Expr::Select(select) => vec![&*select.operand],
-        Expr::Map(map) => map.entries.iter().flat_map(|entry| parts(&entry.expr)).collect(),
-        Expr::Struct(object) => object.entries.iter().flat_map(|entry| parts(&entry.expr)).collect(),
-        Expr::Comprehension(_) | Expr::Ident(_) | Expr::Literal(_) | Expr::Unspecified => Vec::new(),
-    }
-}
-
-/// Free names of an expression.
-struct Names {
-    bound: Vec<String>,
-    free: BTreeSet<String>,
-}
-
-impl Names {
-    fn walk(&mut self, expression: &IdedExpr) {
-        match &expression.expr {
-            Expr::Ident(name) if !self.bound.contains(name) => {
-                self.free.insert(name.clone());
-            }
-            Expr::Comprehension(comprehension) => {
-                self.walk(&comprehension.iter_range);
-                self.walk(&comprehension.accu_init);
-                let depth = self.bound.len();
-                self.bound.push(comprehension.iter_var.clone());
-                self.bound.extend(comprehension.iter_var2.clone());
-                self.bound.push(comprehension.accu_var.clone());
-                self.walk(&comprehension.loop_cond);
-                self.walk(&comprehension.loop_step);
-                self.walk(&comprehension.result);
-                self.bound.truncate(depth);
-            }
-            other => children(other).into_iter().for_each(|child| self.walk(child)),
-        }
     }
 }
 

@@ -351,7 +351,7 @@ impl Context {
                 "capacity": capacity, "allocatable": capacity,
                 "addresses": [{"type": "InternalIP", "address": "10.0.0.1"}, {"type": "Hostname", "address": NODE}],
                 "conditions": [{"type": "Ready", "status": "True", "reason": "KubeletReady",
-                    "message": "nothing runs here", "lastHeartbeatTime": now, "lastTransitionTime": now}],
+                    "message": "simulated node: no containers are run", "lastHeartbeatTime": now, "lastTransitionTime": now}],
                 "nodeInfo": {"kubeletVersion": crate::server::GIT_VERSION, "kubeProxyVersion": "", "osImage": "none",
                     "operatingSystem": "linux", "architecture": "amd64", "kernelVersion": "0",
                     "containerRuntimeVersion": "none://0", "machineID": "", "systemUUID": "", "bootID": ""},

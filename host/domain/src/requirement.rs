@@ -1,18 +1,13 @@
 //! What a package requires of the platform, and whether the platform has it.
 //!
-//! Constraints are those of Go's Masterminds/semver v3, because manifests are written for it: `>= 1.70`, `~1.2`, `^1`,
-//! `1.x`, `1.2 - 1.4`, comma or space for "and", `||` for "or". Cargo's own requirement syntax has no `!=` and no `||`
-//! and treats partial versions otherwise, so the comparisons are our own; parsing of versions is the `semver` crate's.
-//! The pre-release rule is that of v3.4: a version with a pre-release matches only if some constraint of its
-//! "and"-group mentions one.
-//!
+//! Constraints have the syntax of Masterminds/semver v3; see [`barbless_compat::semver`].
 //! All requirements are evaluated, and every unmet one is reported.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use semver::{BuildMetadata, Prerelease, Version};
+use barbless_compat::semver as masterminds;
+use semver::Version;
 use serde::{Deserialize, Serialize};
 
 mod absence;
@@ -28,8 +23,7 @@ const DEV_VERSION: Version = Version::new(2, 0, 0);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constraint {
     text: String,
-    /// Any of these groups must hold; of each group, all.
-    any: Vec<Vec<Comparator>>,
+    parsed: masterminds::Constraint,
 }
 
 /// Why a constraint is refused.
@@ -42,34 +36,6 @@ pub struct BadConstraint {
     pub why: String,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Operator {
-    Equal,
-    NotEqual,
-    Greater,
-    Less,
-    GreaterOrEqual,
-    LessOrEqual,
-    Tilde,
-    Caret,
-}
-
-/// How much of a version was written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Written {
-    Nothing,
-    Major,
-    Minor,
-    All,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Comparator {
-    operator: Operator,
-    written: Written,
-    version: Version,
-}
-
 impl Constraint {
     /// Parses a constraint.
     ///
@@ -78,24 +44,21 @@ impl Constraint {
     pub fn parse(text: &str) -> Result<Self, BadConstraint> {
         let bad = |why: String| BadConstraint { text: text.to_owned(), why };
         if text.len() > CONSTRAINT_CHARACTERS {
-            return Err(bad(format!("it is longer than {CONSTRAINT_CHARACTERS} characters")));
+            return Err(bad(format!("must be at most {CONSTRAINT_CHARACTERS} characters")));
         }
-        let any = text.split("||").map(group).collect::<Result<Vec<_>, _>>().map_err(bad)?;
-        Ok(Self { text: text.trim().to_owned(), any })
+        let parsed = masterminds::Constraint::parse(text).map_err(bad)?;
+        Ok(Self { text: text.trim().to_owned(), parsed })
     }
 
     /// Whether a version satisfies it.
     #[must_use]
     pub fn matches(&self, version: &Version) -> bool {
-        self.any.iter().any(|all| {
-            let mentions_pre = all.iter().any(|comparator| !comparator.version.pre.is_empty());
-            (version.pre.is_empty() || mentions_pre) && all.iter().all(|comparator| comparator.matches(version))
-        })
+        self.parsed.matches(version)
     }
 
     /// A version that satisfies all constraints: that of a `dev` platform if possible, else one next to a bound.
     pub(crate) fn satisfying(constraints: &[&Self]) -> Option<Version> {
-        let bounds = constraints.iter().flat_map(|it| it.any.iter().flatten()).map(|it| &it.version);
+        let bounds = constraints.iter().flat_map(|it| it.parsed.bounds());
         let near = bounds.flat_map(|it| {
             [
                 release(it),
@@ -139,188 +102,7 @@ impl<'de> Deserialize<'de> for Constraint {
 /// # Errors
 /// The text and what is wrong with it.
 pub fn parse_version(text: &str) -> Result<Version, BadConstraint> {
-    let bad = |why: String| BadConstraint { text: text.to_owned(), why };
-    let (written, version) = partial(text.trim()).map_err(bad)?;
-    if written == Written::Nothing {
-        return Err(bad("it has no number".to_owned()));
-    }
-    Ok(version)
-}
-
-/// Splits one "and"-group.
-fn group(text: &str) -> Result<Vec<Comparator>, String> {
-    let mut comparators = Vec::new();
-    // Commas are blanks; a blank after an operator is none.
-    let spaced = text.replace(',', " , ");
-    let mut words = spaced.split_whitespace().peekable();
-    let mut separated = true;
-    while let Some(word) = words.next() {
-        if word == "," {
-            if separated {
-                return Err("a comma has nothing before it".to_owned());
-            }
-            separated = true;
-            continue;
-        }
-        separated = false;
-        let (operator, mut rest) = operator(word);
-        if rest.is_empty() {
-            rest =
-                words.next().filter(|next| *next != ",").ok_or_else(|| format!("'{word}' has no version after it"))?;
-        }
-        if operator.is_none() && words.peek() == Some(&"-") {
-            words.next();
-            let last = words.next().filter(|next| *next != ",").ok_or("a range has no end after '-'".to_owned())?;
-            comparators.push(comparator(Operator::GreaterOrEqual, rest)?);
-            comparators.push(comparator(Operator::LessOrEqual, last)?);
-            continue;
-        }
-        // `>=1.2<2` without a blank is valid.
-        let mut operator = operator.unwrap_or(Operator::Equal);
-        while let Some(at) = rest.find(['<', '>', '=', '!', '~', '^']) {
-            let (version, tail) = rest.split_at(at);
-            comparators.push(comparator(operator, version)?);
-            let (next, after) = self::operator(tail);
-            operator = next.ok_or_else(|| format!("'{tail}' is not understood"))?;
-            rest = after;
-            if rest.is_empty() {
-                rest = words.next().ok_or_else(|| format!("'{tail}' has no version after it"))?;
-            }
-        }
-        comparators.push(comparator(operator, rest)?);
-    }
-    match (comparators.is_empty(), separated) {
-        (true, _) => Err("it is empty".to_owned()),
-        (false, true) => Err("a comma has nothing after it".to_owned()),
-        (false, false) => Ok(comparators),
-    }
-}
-
-fn operator(word: &str) -> (Option<Operator>, &str) {
-    // Longest first.
-    const OPERATORS: [(&str, Operator); 12] = [
-        ("!=", Operator::NotEqual),
-        (">=", Operator::GreaterOrEqual),
-        ("=>", Operator::GreaterOrEqual),
-        ("<=", Operator::LessOrEqual),
-        ("=<", Operator::LessOrEqual),
-        ("~>", Operator::Tilde),
-        ("==", Operator::Equal),
-        ("=", Operator::Equal),
-        (">", Operator::Greater),
-        ("<", Operator::Less),
-        ("~", Operator::Tilde),
-        ("^", Operator::Caret),
-    ];
-    OPERATORS
-        .iter()
-        .find_map(|(text, operator)| word.strip_prefix(text).map(|rest| (Some(*operator), rest)))
-        .unwrap_or((None, word))
-}
-
-fn comparator(operator: Operator, text: &str) -> Result<Comparator, String> {
-    let (written, version) = partial(text)?;
-    Ok(Comparator { operator, written, version })
-}
-
-/// A version of which parts may be missing or `x`, `X`, `*`.
-fn partial(text: &str) -> Result<(Written, Version), String> {
-    let plain = text.strip_prefix('v').unwrap_or(text);
-    let end = plain.find(['-', '+']).unwrap_or(plain.len());
-    let (numbers, suffix) = plain.split_at(end);
-    let (pre, build) = match suffix.split_once('+') {
-        Some((pre, build)) => (pre, build),
-        None => (suffix, ""),
-    };
-    let mut parts = [0_u64; 3];
-    let mut written = 0;
-    let mut wild = false;
-    for (index, part) in numbers.split('.').enumerate() {
-        let Some(slot) = parts.get_mut(index) else { return Err(format!("'{text}' has more than three numbers")) };
-        if matches!(part, "x" | "X" | "*") {
-            wild = true;
-        } else if part.is_empty() || !part.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err(format!("'{text}' is no version"));
-        } else if !wild {
-            *slot = part.parse().map_err(|_| format!("a number in '{text}' is too large"))?;
-            written = index + 1;
-        }
-    }
-    let mut version = Version::new(parts[0], parts[1], parts[2]);
-    if let Some(pre) = pre.strip_prefix('-') {
-        if pre.is_empty() {
-            return Err(format!("the pre-release of '{text}' is empty"));
-        }
-        version.pre = Prerelease::new(pre).map_err(|_| format!("the pre-release of '{text}' is not valid"))?;
-    }
-    version.build = BuildMetadata::new(build).map_err(|_| format!("the build of '{text}' is not valid"))?;
-    let written = match written {
-        0 => Written::Nothing,
-        1 => Written::Major,
-        2 => Written::Minor,
-        _ => Written::All,
-    };
-    Ok((written, version))
-}
-
-impl Comparator {
-    fn matches(&self, version: &Version) -> bool {
-        let wanted = &self.version;
-        let order = version.cmp_precedence(wanted);
-        let major = version.major.cmp(&wanted.major);
-        let minor = version.minor.cmp(&wanted.minor);
-        match self.operator {
-            Operator::Equal if self.written == Written::All => order == Ordering::Equal,
-            Operator::Equal => self.tilde(version),
-            Operator::NotEqual if self.written == Written::All => order != Ordering::Equal,
-            Operator::NotEqual => !self.tilde(version),
-            Operator::Less => order == Ordering::Less,
-            Operator::GreaterOrEqual => order != Ordering::Less,
-            // `> 11` means 12 or later, `> 11.1` means 11.2 or later.
-            Operator::Greater => match self.written {
-                Written::Nothing => false,
-                Written::Major => major == Ordering::Greater,
-                Written::Minor => major.then(minor) == Ordering::Greater,
-                Written::All => order == Ordering::Greater,
-            },
-            // `<= 11` means all of 11.
-            Operator::LessOrEqual => match self.written {
-                Written::Nothing => true,
-                Written::Major => major != Ordering::Greater,
-                Written::Minor => major.then(minor) != Ordering::Greater,
-                Written::All => order != Ordering::Greater,
-            },
-            Operator::Tilde => self.tilde(version),
-            Operator::Caret => self.caret(version),
-        }
-    }
-
-    /// The last written number may grow: `~1.2.3` is below 1.3, `~1` below 2.
-    fn tilde(&self, version: &Version) -> bool {
-        let wanted = &self.version;
-        version.cmp_precedence(wanted) != Ordering::Less
-            && match self.written {
-                Written::Nothing => true,
-                Written::Major => version.major == wanted.major,
-                Written::Minor | Written::All => version.major == wanted.major && version.minor == wanted.minor,
-            }
-    }
-
-    /// The first number that is not zero must stay.
-    fn caret(&self, version: &Version) -> bool {
-        let wanted = &self.version;
-        if version.cmp_precedence(wanted) == Ordering::Less {
-            return false;
-        }
-        match self.written {
-            Written::Nothing => true,
-            Written::Major => version.major == wanted.major,
-            _ if wanted.major > 0 => version.major == wanted.major,
-            Written::Minor => version.major == 0 && version.minor == wanted.minor,
-            Written::All if wanted.minor > 0 => version.major == 0 && version.minor == wanted.minor,
-            Written::All => version.major == 0 && version.minor == 0 && version.patch == wanted.patch,
-        }
-    }
+    masterminds::parse_version(text.trim()).map_err(|why| BadConstraint { text: text.to_owned(), why })
 }
 
 /// `requirements` of a manifest.

@@ -24,7 +24,7 @@ pub(crate) use tests::tar_of;
 
 use crate::{
     error::Error,
-    funcs::semver::{Constraints, Version},
+    funcs::semver,
     object::Object,
     render::{self, Input, Plan, Template},
     set,
@@ -150,7 +150,7 @@ fn check_kube_version(chart: &Chart, kube: &str) -> Result<(), Error> {
     if wanted.is_empty() {
         return Ok(());
     }
-    let fits = Constraints::parse(wanted).zip(Version::parse(kube)).is_some_and(|(c, v)| c.allow(&v));
+    let fits = semver::satisfies(kube, wanted);
     if fits {
         return Ok(());
     }

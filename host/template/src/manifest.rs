@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use barbless_compat::kind_order::{INSTALL_ORDER, UNINSTALL_ORDER, rank};
+pub use barbless_compat::kind_order::{install_rank, uninstall_rank};
 use regex::Regex;
 use serde_json::Value as Json;
 
@@ -37,104 +39,6 @@ impl Manifest {
     pub fn is_hook(&self) -> bool {
         self.hook_annotation().is_some()
     }
-}
-
-/// Helm's order of kinds on installation; kinds that are not listed come last.
-const INSTALL_ORDER: &[&str] = &[
-    "PriorityClass",
-    "Namespace",
-    "NetworkPolicy",
-    "ResourceQuota",
-    "LimitRange",
-    "PodSecurityPolicy",
-    "PodDisruptionBudget",
-    "ServiceAccount",
-    "Secret",
-    "SecretList",
-    "ConfigMap",
-    "StorageClass",
-    "PersistentVolume",
-    "PersistentVolumeClaim",
-    "CustomResourceDefinition",
-    "ClusterRole",
-    "ClusterRoleList",
-    "ClusterRoleBinding",
-    "ClusterRoleBindingList",
-    "Role",
-    "RoleList",
-    "RoleBinding",
-    "RoleBindingList",
-    "Service",
-    "DaemonSet",
-    "Pod",
-    "ReplicationController",
-    "ReplicaSet",
-    "Deployment",
-    "HorizontalPodAutoscaler",
-    "StatefulSet",
-    "Job",
-    "CronJob",
-    "IngressClass",
-    "Ingress",
-    "APIService",
-    "MutatingWebhookConfiguration",
-    "ValidatingWebhookConfiguration",
-];
-
-/// Helm's order of kinds on removal. It is not the reverse of the other: services go before the workloads.
-const UNINSTALL_ORDER: &[&str] = &[
-    "ValidatingWebhookConfiguration",
-    "MutatingWebhookConfiguration",
-    "APIService",
-    "Ingress",
-    "IngressClass",
-    "Service",
-    "CronJob",
-    "Job",
-    "StatefulSet",
-    "HorizontalPodAutoscaler",
-    "Deployment",
-    "ReplicaSet",
-    "ReplicationController",
-    "Pod",
-    "DaemonSet",
-    "RoleBindingList",
-    "RoleBinding",
-    "RoleList",
-    "Role",
-    "ClusterRoleBindingList",
-    "ClusterRoleBinding",
-    "ClusterRoleList",
-    "ClusterRole",
-    "CustomResourceDefinition",
-    "PersistentVolumeClaim",
-    "PersistentVolume",
-    "StorageClass",
-    "ConfigMap",
-    "SecretList",
-    "Secret",
-    "ServiceAccount",
-    "PodDisruptionBudget",
-    "PodSecurityPolicy",
-    "LimitRange",
-    "ResourceQuota",
-    "NetworkPolicy",
-    "Namespace",
-    "PriorityClass",
-];
-
-fn rank(order: &[&str], kind: &str) -> usize {
-    order.iter().position(|k| *k == kind).unwrap_or(order.len())
-}
-
-/// The place of a kind in the order of installation; all unknown kinds share the last place.
-pub fn install_rank(kind: &str) -> usize {
-    rank(INSTALL_ORDER, kind)
-}
-
-/// The place of a kind in Helm's order of removal; all unknown kinds share the last place.
-pub fn uninstall_rank(kind: &str) -> usize {
-    rank(UNINSTALL_ORDER, kind)
 }
 
 /// The kinds that Helm's order of installation knows, first to last.

@@ -92,7 +92,9 @@ fn is_set(around: &dyn Surroundings, object: &Value, name: &str) -> bool {
 }
 
 fn duration(around: &dyn Surroundings, object: &Value, name: &str) -> Option<Duration> {
-    knob(around, object, name).and_then(|text| parse_duration(&text))
+    let text: String = knob(around, object, name)?.split_whitespace().collect();
+    // A bound, so that adding it to the clock cannot overflow.
+    Some(barbless_compat::duration::parse_or_seconds(&text)?.min(Duration::from_secs(24 * 3600)))
 }
 
 /// How long a Pod that is deleted takes to end.
@@ -188,18 +190,4 @@ impl Context {
         let created = text(object, &["metadata", "creationTimestamp"]);
         Some(self.clocks.began(text(object, &["metadata", "uid"]), "due", created) + after)
     }
-}
-
-fn parse_duration(text: &str) -> Option<Duration> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number = number.parse::<u64>().ok()?;
-    match unit.trim() {
-        "ms" => Some(Duration::from_millis(number)),
-        "" | "s" => Some(Duration::from_secs(number)),
-        "m" => Some(Duration::from_secs(number.checked_mul(60)?)),
-        _ => None,
-    }
-    // A bound, so that adding it to the clock cannot overflow.
-    .map(|delay| delay.min(Duration::from_secs(24 * 3600)))
 }

@@ -50,7 +50,7 @@ pub(super) fn furnish(registry: &Registry, name: &str) -> Result<(), ApiError> {
     ensure(registry, "v1", "ServiceAccount", name, json!({"metadata": {"name": "default"}}))?;
     let bundle = json!({
         "metadata": {"name": "kube-root-ca.crt", "annotations": {
-            "kubernetes.io/description": "The development cluster speaks plain HTTP: there is no certificate."}},
+            "kubernetes.io/description": "The development cluster serves plain HTTP and has no CA certificate."}},
         "data": {"ca.crt": ""},
     });
     ensure(registry, "v1", "ConfigMap", name, bundle)

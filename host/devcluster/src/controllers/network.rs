@@ -305,7 +305,13 @@ pub(super) fn scaler(context: &Context, item: &Item) -> Result<Next, ApiError> {
     let (limit, (reason, message)) = limited;
     let conditions = json!([
         make_condition(object, "AbleToScale", true, able.0, &able.1),
-        make_condition(object, "ScalingActive", true, "ValidMetricFound", "there is no load in a development cluster"),
+        make_condition(
+            object,
+            "ScalingActive",
+            true,
+            "ValidMetricFound",
+            "the development cluster does not simulate load"
+        ),
         make_condition(object, "ScalingLimited", limit, reason, message),
     ]);
     set(&mut status, &["conditions"], conditions);

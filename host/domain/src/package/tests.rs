@@ -173,7 +173,7 @@ fn modules_stand_in_one_bucket() {
         ),
         (
             "noneOf: [{name: h, modules: [{name: a, constraint: x.y}]}]",
-            "parse noneOf group 'h' member 'a': constraint \"x.y\" is not valid: 'x.y' is no version",
+            "parse noneOf group 'h' member 'a': constraint \"x.y\" is not valid: 'x.y' is not a valid version",
         ),
         ("anyof: []", "the key 'anyof' is not known"),
     ];

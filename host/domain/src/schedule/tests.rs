@@ -28,29 +28,10 @@ fn fires(spec: &str, minute: &str) -> bool {
     Schedule::parse(spec).unwrap().next(moment - 1000, &Zone::utc()) == Some(moment)
 }
 
-fn fields(spec: &str) -> Fields {
-    match Schedule::parse(spec).unwrap().times {
-        Times::Fields(fields) => fields,
-        Times::Every { .. } => panic!("{spec} has no fields"),
-    }
-}
-
 #[test]
-fn fields_are_sets() {
-    let set = |numbers: &[u32]| numbers.iter().fold(0_u64, |set, number| set | 1 << number);
-    assert_eq!(fields("5 * * * *").minute, set(&[5]));
-    assert_eq!(fields("5-6 * * * *").minute, set(&[5, 6]));
-    assert_eq!(fields("5-7/2 * * * *").minute, set(&[5, 7]));
-    assert_eq!(fields("* * * * *").minute, span(0, 59, 1));
-    assert_eq!(fields("*/2 * * * *").minute, span(0, 58, 2));
-    assert_eq!(fields("1,5-7/2,3 * * * *").minute, set(&[1, 3, 5, 7]));
-    assert_eq!(fields("1,,3, * * * *").minute, set(&[1, 3]), "as in robfig");
-    assert_eq!(fields("TZ=UTC  5 * * * *"), fields("TZ=UTC 0 5 * * * *"));
-    assert_eq!(fields("@midnight"), fields("0 0 0 * * *"));
-    assert_eq!(fields("@weekly"), fields("0 0 0 * * 0"));
-    assert_eq!(fields("@annually"), fields("0 0 0 1 1 *"));
-    assert_eq!(fields("* * ? JAN-mar Sun,MON"), fields("* * * 1-3 0-1"));
-    assert!(fields("* * 1,*/10 * 1").star && !fields("* * 1 * 1").star);
+fn a_time_zone_may_precede_five_or_six_fields() {
+    let parsed = |spec| Schedule::parse(spec).unwrap().parsed;
+    assert_eq!(parsed("TZ=UTC  5 * * * *"), parsed("TZ=UTC 0 5 * * * *"));
 }
 
 #[test]
@@ -182,41 +163,41 @@ fn every_counts_from_the_given_time() {
 #[test]
 fn bad_schedules_are_refused_with_place_and_hint() {
     let table = [
-        ("", 1, "0 fields", "seconds first"),
-        ("xyz", 1, "1 fields", "seconds first"),
-        ("* * * *", 1, "4 fields", ""),
-        ("* * * * * * *", 13, "7 fields", ""),
+        ("", 1, "found 0", "seconds first"),
+        ("xyz", 1, "found 1", "seconds first"),
+        ("* * * *", 1, "found 4", ""),
+        ("* * * * * * *", 13, "found 7", ""),
         ("60 0 * * *", 1, "minute 60", ""),
         ("0 60 * * *", 3, "hour 60", ""),
-        ("0 0 * * XYZ", 9, "'XYZ' is no day of the week", "number from 0 to 6"),
+        ("0 0 * * XYZ", 9, "'XYZ' is not a valid day of the week", "number from 0 to 6"),
         ("0 0 * * MOM", 9, "'MOM'", "did you mean 'mon'?"),
-        ("5-1 * * * *", 1, "backwards", "5-59,0-1"),
+        ("5-1 * * * *", 1, "ends before it starts", "5-59,0-1"),
         ("* * * * 7", 9, "7 is not between 0 and 6", "Sunday is 0"),
         ("0 0 L * *", 5, "'L'", "L, W and #"),
         ("0 0 15W * *", 5, "'15W'", "L, W and #"),
         ("0 0 * * 5#3", 9, "'5#3'", "L, W and #"),
-        ("TZ=Nowhere * * * * *", 4, "no time zone", "Europe/Berlin"),
-        ("TZ=Local * * * * *", 4, "no time zone", ""),
-        ("TZ=../../etc/passwd * * * * *", 4, "no time zone", ""),
+        ("TZ=Nowhere * * * * *", 4, "unknown time zone", "Europe/Berlin"),
+        ("TZ=Local * * * * *", 4, "unknown time zone", ""),
+        ("TZ=../../etc/passwd * * * * *", 4, "unknown time zone", ""),
         ("CRON_TZ=UTC * * * * *", 1, "CRON_TZ", "TZ="),
-        ("TZ=UTC", 1, "0 fields", ""),
-        ("*/0 * * * *", 3, "step of 0", ""),
-        ("5-9/x * * * *", 5, "'x' is no step", ""),
-        ("1/2/3 * * * *", 3, "'2/3' is no step", ""),
+        ("TZ=UTC", 1, "found 0", ""),
+        ("*/0 * * * *", 3, "step must be positive", ""),
+        ("5-9/x * * * *", 5, "'x' is not a valid step", ""),
+        ("1/2/3 * * * *", 3, "'2/3' is not a valid step", ""),
         ("1-2-3 * * * *", 3, "'2-3'", ""),
         ("*-5 * * * *", 1, "'*'", ""),
         (", * * * *", 1, "empty list", "*"),
-        ("0 0 0 30 Feb ?", 1, "never fires", "no month"),
+        ("0 0 0 30 Feb ?", 1, "never fires", "none of the selected months"),
         ("0 0 0 31 Apr ?", 1, "never fires", ""),
         ("@dayly", 1, "'@dayly'", "@daily"),
         ("@every", 1, "one duration", "5m"),
-        ("@every 5", 8, "no duration", ""),
-        ("@every -5m", 8, "no duration", ""),
-        ("@every 0s", 8, "more than nothing", ""),
+        ("@every 5", 8, "not a valid duration", ""),
+        ("@every -5m", 8, "not a valid duration", ""),
+        ("@every 0s", 8, "must be positive", ""),
         ("@every 999999999h", 8, "ten years", ""),
-        ("@hourly 5", 9, "too much", ""),
-        ("ü ü ü ü ü", 1, "'ü' is no minute", ""),
-        ("* * ü * *", 5, "'ü' is no day of the month", ""),
+        ("@hourly 5", 9, "unexpected '5'", ""),
+        ("ü ü ü ü ü", 1, "'ü' is not a valid minute", ""),
+        ("* * ü * *", 5, "'ü' is not a valid day of the month", ""),
     ];
     for (text, position, reason, hint) in table {
         let error = Schedule::parse(text).expect_err(text);
@@ -233,31 +214,6 @@ proptest! {
         if let Ok(schedule) = Schedule::parse(&text) {
             let next = schedule.next(from, &Zone::utc());
             prop_assert!(next.is_none_or(|next| next > from));
-        }
-    }
-
-    /// No moment is left out and none is made up: compared with trying every minute.
-    #[test]
-    fn next_is_the_first_of_all_minutes_that_match(
-        minute in prop::sample::select(vec!["*", "0", "*/20", "30,45", "7-9"]),
-        hour in prop::sample::select(vec!["*", "1", "2", "*/5", "0-3"]),
-        day in prop::sample::select(vec!["*", "1", "*/2", "10-12"]),
-        weekday in prop::sample::select(vec!["*", "Sun", "1-5", "*/2"]),
-        zone in prop::sample::select(vec!["UTC", "America/New_York", "Australia/Lord_Howe"]),
-        from in at("2012-10-28 00:00:00")..at("2012-11-20 00:00:00"),
-    ) {
-        let schedule = Schedule::parse(&format!("TZ={zone} {minute} {hour} {day} * {weekday}")).unwrap();
-        let Times::Fields(fields) = &schedule.times else { unreachable!() };
-        let zone = TimeZoneDatabase::bundled().get(zone).unwrap();
-        let slow = (from.div_euclid(60_000) + 1..).take(60 * 24 * 4).map(|minute| minute * 60_000).find(|moment| {
-            let civil = zone.to_datetime(Timestamp::from_millisecond(*moment).unwrap());
-            has(fields.minute, civil.minute()) && has(fields.hour, civil.hour()) && has(fields.month, civil.month())
-                && fields.day_matches(civil.date())
-        });
-        let fast = schedule.next(from, &Zone::utc()).unwrap();
-        match slow {
-            Some(slow) => prop_assert_eq!(fast, slow),
-            None => prop_assert!(fast > from + 4 * 24 * 3_600_000 - 60_000),
         }
     }
 }

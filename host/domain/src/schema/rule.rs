@@ -1,16 +1,14 @@
 //! `x-deckhouse-validations`: rules in CEL about `self` and `oldSelf`.
 //!
 //! The evaluator has no budget of its own, so a rule is bounded before it runs: its text and nesting when it is compiled,
-//! its cost from its syntax tree and the document each time. The estimate is an upper bound: loops come from macros only and
-//! run once for each element of their range, names and selections are followed into the document itself, and values
-//! grow only by operations that are listed in [`Estimate::call`].
+//! its cost from its syntax tree and the document each time. See [`barbless_compat::cel::steps`].
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use barbless_compat::cel::{free_names, steps};
 use kube_cel::KubeCelExt as _;
-use kube_cel::cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue};
 use kube_cel::cel::objects::{Key, Map as CelMap};
 use kube_cel::cel::{Context, Program, Value as CelValue};
 use serde_json::Value;
@@ -92,9 +90,9 @@ impl RuleTree {
                 }
                 let cost = rule.cost(value, old);
                 if cost > COST_MAX.min(*budget) {
-                    let message = "a rule would take too many steps to check";
+                    let message = "the rule exceeds the CEL cost limit";
                     let problem = Problem::new("RuleTooCostly", subject, pointer, message);
-                    problems.push(problem.hint("nest fewer loops in the rule, or bound the lists with maxItems"));
+                    problems.push(problem.hint("use fewer nested loops, or limit the lists with maxItems"));
                     continue;
                 }
                 *budget = budget.saturating_sub(cost);
@@ -171,9 +169,9 @@ impl Compiler<'_> {
             if let Some(branches) = object.get(keyword)
                 && mentions(branches)
             {
-                let message = format!("rules cannot stand below '{keyword}'");
+                let message = format!("rules are not allowed under '{keyword}'");
                 let problem = self.document.problem("BadRule", &join(pointer, keyword), message);
-                self.problems.push(problem.hint("put them beside it"));
+                self.problems.push(problem.hint(format!("move them next to '{keyword}'")));
             }
         }
         tree
@@ -192,11 +190,11 @@ impl Compiler<'_> {
                 continue;
             };
             if let Some(key) = object.keys().find(|key| !matches!(key.as_str(), "expression" | "message")) {
-                self.report(&join(&pointer, key), format!("the key '{key}' is not known"));
+                self.report(&join(&pointer, key), format!("unknown key '{key}'"));
             }
             let Some(expression) = object.get("expression").and_then(Value::as_str).filter(|text| !text.is_empty())
             else {
-                self.report(&pointer, "the key 'expression' is missing");
+                self.report(&pointer, "missing key 'expression'");
                 continue;
             };
             let message = object.get("message").and_then(Value::as_str);
@@ -221,25 +219,26 @@ impl Rule {
     fn compile(expression: &str, message: Option<&str>) -> Result<Self, String> {
         bounded(expression)?;
         let program = catch_unwind(|| Program::compile(expression))
-            .map_err(|_| "the parser fails on this rule".to_owned())?
+            .map_err(|_| "internal error while parsing the rule".to_owned())?
             .map_err(|errors| one_line(&errors.to_string().replace('\n', " ")))?;
-        let mut scope = Names { bound: Vec::new(), free: BTreeSet::new() };
-        scope.walk(program.expression());
+        let free = free_names(program.expression());
         let known = |name: &String| matches!(name.as_str(), "self" | "oldSelf") || TYPES.contains(&name.as_str());
-        if let Some(name) = scope.free.iter().find(|name| !known(name)) {
-            return Err(format!("'{name}' is not known; a rule sees 'self' and 'oldSelf'"));
+        if let Some(name) = free.iter().find(|name| !known(name)) {
+            return Err(format!("undeclared reference '{name}'; a rule can use 'self' and 'oldSelf'"));
         }
         let message = match message.map(str::trim) {
             Some(message) if !message.is_empty() => message.to_owned(),
-            _ => format!("the rule does not hold: {expression}"),
+            _ => format!("failed rule: {expression}"),
         };
-        Ok(Self { transition: scope.free.contains("oldSelf"), program, message })
+        Ok(Self { transition: free.contains("oldSelf"), program, message })
     }
 
     /// Upper bound of the steps of one check.
     fn cost(&self, value: &Value, old: Option<&Value>) -> u64 {
-        let mut estimate = Estimate { this: value, old, scopes: Vec::new() };
-        estimate.expression(self.program.expression()).cost
+        let old = old.filter(|_| self.transition).map(|old| ("oldSelf", old));
+        let documents: Vec<_> = [("self", value)].into_iter().chain(old).collect();
+        // `lists.range(n)` grows with the value of its argument. A loop variable called `lists` gets it past `compile`.
+        steps(self.program.expression(), &documents, &["range"])
     }
 
     /// None if the evaluator panics.
@@ -260,10 +259,12 @@ impl Rule {
         match self.execute(this, old) {
             Some(Ok(CelValue::Bool(true))) => None,
             Some(Ok(CelValue::Bool(false))) => Some(("RuleViolated", self.message.clone())),
-            Some(Ok(_)) => Some(("RuleFailed", format!("{} (the rule gives no boolean)", self.message))),
+            Some(Ok(_)) => Some(("RuleFailed", format!("{} (the rule did not return a boolean)", self.message))),
             // The evaluator's message may hold values, so only its kind is told.
-            Some(Err(error)) => Some(("RuleFailed", format!("{} (the rule fails: {})", self.message, failure(&error)))),
-            None => Some(("RuleFailed", "the evaluator fails on a rule".to_owned())),
+            Some(Err(error)) => {
+                Some(("RuleFailed", format!("{} (evaluation error: {})", self.message, failure(&error))))
+            }
+            None => Some(("RuleFailed", "internal error while evaluating a rule".to_owned())),
         }
     }
 }
@@ -278,7 +279,7 @@ impl Expression {
     /// What is wrong with it.
     pub fn compile(source: &str) -> Result<Self, String> {
         let rule = on_deep_stack(|| Rule::compile(source, None))?;
-        if rule.transition { Err("'oldSelf' is not known here".to_owned()) } else { Ok(Self(rule)) }
+        if rule.transition { Err("'oldSelf' is not available here".to_owned()) } else { Ok(Self(rule)) }
     }
 
     /// Its value for this `self`.
@@ -288,9 +289,9 @@ impl Expression {
     pub fn evaluate(&self, this: &Value) -> Result<Value, String> {
         on_deep_stack(|| {
             if self.0.cost(this, None) > COST_MAX {
-                return Err("the expression would take too many steps".to_owned());
+                return Err("the expression would take too many steps (CEL cost limit)".to_owned());
             }
-            let result = self.0.execute(&to_cel(this), None).ok_or("the evaluator fails on the expression")?;
+            let result = self.0.execute(&to_cel(this), None).ok_or("internal error while evaluating the expression")?;
             let result = result.map_err(|error| failure(&error))?;
             strings(&result).ok_or_else(|| "the result is not a string, a map of strings, or null".to_owned())
         })
@@ -309,11 +310,11 @@ fn strings(value: &CelValue) -> Option<Value> {
 fn failure(error: &kube_cel::cel::ExecutionError) -> String {
     use kube_cel::cel::ExecutionError as E;
     match error {
-        E::NoSuchKey(key) => format!("no such key '{key}'; ask has() first"),
-        E::UndeclaredReference(name) => format!("'{name}' is not known"),
-        E::InvalidArgumentCount { expected, actual } => format!("{actual} arguments in place of {expected}"),
+        E::NoSuchKey(key) => format!("no such key '{key}'; check with has() first"),
+        E::UndeclaredReference(name) => format!("undeclared reference '{name}'"),
+        E::InvalidArgumentCount { expected, actual } => format!("expected {expected} arguments, found {actual}"),
         E::FunctionError { function, .. } => format!("error in function '{function}'"),
-        _ => "types do not fit".to_owned(),
+        _ => "type mismatch".to_owned(),
     }
 }
 
@@ -335,7 +336,7 @@ fn bounded(expression: &str) -> Result<(), String> {
         }
         // The parser reads a pair of signs as none, and what follows twice: with each level of nesting its work doubles.
         if matches!(character, '!' | '-') && before == character {
-            return Err(format!("has two signs '{character}' in a row; leave out both"));
+            return Err(format!("has two signs in a row ('{character}{character}'); remove both"));
         }
         let is_unequal = rest.starts_with("!=");
         rest = match character {
@@ -387,240 +388,6 @@ fn after_string(text: &str, is_raw: bool) -> Option<&str> {
         }
     }
     rest.as_str().strip_prefix(quote)
-}
-
-/// Children of a node that are evaluated in the scope of the node.
-fn children(expression: &Expr) -> Vec<&IdedExpr> {
-    match expression {
-        Expr::Call(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
-        Expr::List(list) => list.elements.iter().collect(),
-        Expr::Select(select) => vec![&*select.operand],
-        Expr::Map(map) => map.entries.iter().flat_map(|entry| entry_parts(&entry.expr)).collect(),
-        Expr::Struct(object) => object.entries.iter().flat_map(|entry| entry_parts(&entry.expr)).collect(),
-        Expr::Comprehension(_) | Expr::Ident(_) | Expr::Literal(_) | Expr::Unspecified => Vec::new(),
-    }
-}
-
-fn entry_parts(entry: &EntryExpr) -> Vec<&IdedExpr> {
-    match entry {
-        EntryExpr::StructField(field) => vec![&field.value],
-        EntryExpr::MapEntry(entry) => vec![&entry.key, &entry.value],
-    }
-}
-
-/// Free names of an expression.
-struct Names {
-    bound: Vec<String>,
-    free: BTreeSet<String>,
-}
-
-impl Names {
-    fn walk(&mut self, expression: &IdedExpr) {
-        match &expression.expr {
-            Expr::Ident(name) if !self.bound.contains(name) => {
-                self.free.insert(name.clone());
-            }
-            Expr::Comprehension(comprehension) => {
-                self.walk(&comprehension.iter_range);
-                self.walk(&comprehension.accu_init);
-                let depth = self.bound.len();
-                self.bound.push(comprehension.iter_var.clone());
-                self.bound.extend(comprehension.iter_var2.clone());
-                self.bound.push(comprehension.accu_var.clone());
-                self.walk(&comprehension.loop_cond);
-                self.walk(&comprehension.loop_step);
-                self.walk(&comprehension.result);
-                self.bound.truncate(depth);
-            }
-            other => children(other).into_iter().for_each(|child| self.walk(child)),
-        }
-    }
-}
-
-/// Upper bounds of what an expression gives and takes.
-#[derive(Clone)]
-struct Bound<'v> {
-    /// Nodes of the document of which the value is one, if it comes from there.
-    nodes: Option<Vec<&'v Value>>,
-    /// Weight of the value, see [`weight`].
-    weight: u64,
-    /// Elements of any list or object in it.
-    length: u64,
-    /// Steps to compute it.
-    cost: u64,
-}
-
-impl<'v> Bound<'v> {
-    fn new(weight: u64, length: u64, cost: u64) -> Self {
-        Self { nodes: None, weight, length, cost }
-    }
-
-    /// One of these nodes.
-    fn one_of(nodes: Vec<&'v Value>, cost: u64) -> Self {
-        let weight = nodes.iter().map(|node| weight(node)).max().unwrap_or(1);
-        let length = nodes.iter().map(|node| length(node)).max().unwrap_or(0);
-        Self { nodes: Some(nodes), weight, length, cost }
-    }
-}
-
-/// What a loop binds a name to.
-struct Scope<'v> {
-    name: String,
-    value: Bound<'v>,
-}
-
-struct Estimate<'v> {
-    this: &'v Value,
-    old: Option<&'v Value>,
-    scopes: Vec<Scope<'v>>,
-}
-
-impl<'v> Estimate<'v> {
-    fn expression(&mut self, expression: &IdedExpr) -> Bound<'v> {
-        match &expression.expr {
-            Expr::Ident(name) => {
-                let mut bound = match self.scopes.iter().rev().find(|scope| scope.name == *name) {
-                    Some(scope) => scope.value.clone(),
-                    None if name == "self" => Bound::one_of(vec![self.this], 0),
-                    None => Bound::one_of(self.old.into_iter().collect(), 0),
-                };
-                bound.cost = 1;
-                bound
-            }
-            Expr::Literal(literal) => {
-                let bytes = match literal {
-                    LiteralValue::String(text) => text.inner().len(),
-                    LiteralValue::Bytes(bytes) => bytes.inner().len(),
-                    _ => 0,
-                };
-                Bound::new(leaf(bytes), 0, 1)
-            }
-            Expr::Select(select) => {
-                let operand = self.expression(&select.operand);
-                let mut bound = match operand.nodes {
-                    Some(nodes) => Bound::one_of(
-                        nodes.into_iter().filter_map(|node| node.get(&select.field)).collect(),
-                        operand.cost,
-                    ),
-                    None => operand,
-                };
-                // A member may be copied out of its object.
-                bound.cost = bound.cost.saturating_add(bound.weight).saturating_add(1);
-                bound
-            }
-            Expr::Comprehension(comprehension) => self.comprehension(comprehension),
-            Expr::Call(call) => self.call(call),
-            other @ (Expr::List(_) | Expr::Map(_) | Expr::Struct(_)) => {
-                let mut bound = Bound::new(leaf(0), 0, 1);
-                let parts = children(other);
-                bound.length = parts.len() as u64;
-                for part in parts {
-                    let part = self.expression(part);
-                    bound.weight = bound.weight.saturating_add(part.weight);
-                    bound.length = bound.length.max(part.length);
-                    bound.cost = bound.cost.saturating_add(part.cost).saturating_add(part.weight);
-                }
-                bound
-            }
-            Expr::Unspecified => Bound::new(leaf(0), 0, 1),
-        }
-    }
-
-    fn comprehension(&mut self, comprehension: &ComprehensionExpr) -> Bound<'v> {
-        let range = self.expression(&comprehension.iter_range);
-        let initial = self.expression(&comprehension.accu_init);
-        let rounds = range.length;
-        let element = match &range.nodes {
-            // Loops over objects are loops over their keys; the weight of the object bounds those.
-            Some(nodes) if nodes.iter().all(|node| node.is_array()) => {
-                Bound::one_of(nodes.iter().filter_map(|node| node.as_array()).flatten().collect(), 0)
-            }
-            _ => Bound::new(range.weight, range.length, 0),
-        };
-        let depth = self.scopes.len();
-        if let Some(second) = &comprehension.iter_var2 {
-            let value = Bound::new(range.weight, range.length, 0);
-            self.scopes.push(Scope { name: second.clone(), value: value.clone() });
-            self.scopes.push(Scope { name: comprehension.iter_var.clone(), value });
-        } else {
-            self.scopes.push(Scope { name: comprehension.iter_var.clone(), value: element });
-        }
-        // What one round adds, and what it costs without the accumulator.
-        self.scopes.push(Scope { name: comprehension.accu_var.clone(), value: Bound::new(0, 0, 0) });
-        let added = self.expression(&comprehension.loop_step);
-        let condition = self.expression(&comprehension.loop_cond);
-        self.scopes.truncate(depth);
-        let weight = initial.weight.saturating_add(rounds.saturating_mul(added.weight));
-        let length = initial.length.saturating_add(rounds).max(added.length);
-        // The accumulator may be copied in each round; on average it has half its size.
-        let copies = if matches!(comprehension.accu_init.expr, Expr::List(_) | Expr::Map(_)) { weight / 2 } else { 1 };
-        let round = added.cost.saturating_add(condition.cost).saturating_add(copies).saturating_add(1);
-        let cost = range
-            .cost
-            .saturating_add(range.weight)
-            .saturating_add(initial.cost)
-            .saturating_add(rounds.saturating_mul(round));
-        Bound::new(weight, length, cost)
-    }
-
-    fn call(&mut self, call: &CallExpr) -> Bound<'v> {
-        let arguments: Vec<Bound<'v>> =
-            call.target.as_deref().into_iter().chain(&call.args).map(|argument| self.expression(argument)).collect();
-        let fold = |start: u64, take: fn(&Bound<'v>) -> u64, join: fn(u64, u64) -> u64| {
-            arguments.iter().map(take).fold(start, join)
-        };
-        let sum = fold(1, |argument| argument.weight, u64::saturating_add);
-        let lengths = fold(0, |argument| argument.length, u64::saturating_add);
-        let costs = fold(1, |argument| argument.cost, u64::saturating_add);
-        // In bytes, of which eight weigh as much as one step.
-        let product = fold(8, |argument| argument.weight.saturating_mul(8).max(1), u64::saturating_mul);
-        let (weight, length, work) = match call.func_name.as_str() {
-            "_==_" | "_!=_" | "_<_" | "_<=_" | "_>_" | "_>=_" | "_&&_" | "_||_" | "!_" | "size" | "startsWith"
-            | "endsWith" | "int" | "uint" | "double" | "bool" | "type" => (4, 0, sum),
-            "contains" => (4, 0, product),
-            "@in" | "_in_" | "in" => (4, 0, sum.saturating_mul(2)),
-            // A pattern is compiled each time, into at most some megabytes.
-            "matches" => (4, 0, product.saturating_add(10_000)),
-            "_?_:_" => {
-                let branches = arguments.get(1..).unwrap_or_default();
-                let largest = |take: fn(&Bound<'v>) -> u64| branches.iter().map(take).max().unwrap_or(1);
-                (largest(|branch| branch.weight), largest(|branch| branch.length), 1)
-            }
-            "_+_" | "_[_]" | "@not_strictly_false" => (sum, lengths, sum),
-            "_-_" | "_*_" | "_/_" | "_%_" | "-_" => (4, 0, sum),
-            // `lists.range(n)` grows with the value of its argument. A loop variable called `lists` gets it past `Names`.
-            "range" => (u64::MAX, u64::MAX, u64::MAX),
-            // Whatever else there is, at most pairs what it is given: `join`, `replace`, `format`.
-            _ => (product, product, product.saturating_add(10_000)),
-        };
-        Bound::new(weight, length, costs.saturating_add(work))
-    }
-}
-
-/// Weight of a node without elements: what its copy costs.
-fn leaf(bytes: usize) -> u64 {
-    (bytes as u64 / 8).saturating_add(4)
-}
-
-/// Weight of a part of the document.
-fn weight(value: &Value) -> u64 {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => leaf(0),
-        Value::String(text) => leaf(text.len()),
-        Value::Array(items) => items.iter().fold(leaf(0), |sum, item| sum.saturating_add(weight(item))),
-        Value::Object(members) => members
-            .iter()
-            .fold(leaf(0), |sum, (key, member)| sum.saturating_add(leaf(key.len())).saturating_add(weight(member))),
-    }
-}
-
-/// Elements of the longest list or object in a part of the document.
-fn length(value: &Value) -> u64 {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
-        Value::Array(items) => items.iter().map(length).fold(items.len() as u64, u64::max),
-        Value::Object(members) => members.values().map(length).fold(members.len() as u64, u64::max),
-    }
 }
 
 /// JSON as CEL sees it. Whole numbers are `int`, as in Kubernetes.

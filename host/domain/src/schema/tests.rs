@@ -396,8 +396,8 @@ x-deckhouse-validations:
             "RuleViolated: values: min must not be above max",
             "RuleViolated: values: ratio is at most one half",
             "RuleViolated: values: ports differ",
-            "RuleViolated: values: hosts[0]: the rule does not hold: self.port > 0",
-            "RuleViolated: values: hosts[1]: the rule does not hold: self.port > 0",
+            "RuleViolated: values: hosts[0]: failed rule: self.port > 0",
+            "RuleViolated: values: hosts[1]: failed rule: self.port > 0",
             "RuleViolated: values: limits.a: too many",
             "RuleViolated: values: name: must begin with a",
         ]
@@ -406,8 +406,8 @@ x-deckhouse-validations:
     assert_eq!(
         shown,
         [
-            "RuleFailed: values: ports differ (the rule fails: no such key 'port'; ask has() first)",
-            "RuleFailed: values: hosts[0]: the rule does not hold: self.port > 0 (the rule fails: no such key 'port'; ask has() first)"
+            "RuleFailed: values: ports differ (evaluation error: no such key 'port'; check with has() first)",
+            "RuleFailed: values: hosts[0]: failed rule: self.port > 0 (evaluation error: no such key 'port'; check with has() first)"
         ]
     );
 }
@@ -439,16 +439,16 @@ x-deckhouse-validations: [{expression: '!has(oldSelf.size) || has(self.size)', m
 #[test]
 fn bad_rules_are_refused() {
     let table = [
-        ("[{message: x}]", "the key 'expression' is missing"),
-        ("[{expression: ''}]", "the key 'expression' is missing"),
+        ("[{message: x}]", "missing key 'expression'"),
+        ("[{expression: ''}]", "missing key 'expression'"),
         ("{expression: 'true'}", "must be a list of rules"),
         ("[true]", "must be an object with expression and message"),
-        ("[{rule: 'true', expression: 'true'}]", "the key 'rule' is not known"),
+        ("[{rule: 'true', expression: 'true'}]", "unknown key 'rule'"),
         ("[{expression: 'self.a >'}]", ""),
-        ("[{expression: 'sefl.a > 1'}]", "'sefl' is not known; a rule sees 'self' and 'oldSelf'"),
+        ("[{expression: 'sefl.a > 1'}]", "undeclared reference 'sefl'; a rule can use 'self' and 'oldSelf'"),
         // Each level would double the work of the parser.
-        ("[{expression: '! !(! !(self.a))'}]", "has two signs '!' in a row; leave out both"),
-        ("[{expression: '1 - -(--(self.a)) > 0'}]", "has two signs '-' in a row; leave out both"),
+        ("[{expression: '! !(! !(self.a))'}]", "has two signs in a row ('!!'); remove both"),
+        ("[{expression: '1 - -(--(self.a)) > 0'}]", "has two signs in a row ('--'); remove both"),
     ];
     for (rules, message) in table {
         let problems = compile(&format!("properties: {{a: {{}}}}\nx-deckhouse-validations: {rules}\n")).unwrap_err();
@@ -460,12 +460,12 @@ fn bad_rules_are_refused() {
     let branch = "properties: {a: {anyOf: [{x-deckhouse-validations: [{expression: 'true'}]}]}}";
     assert_eq!(
         refused(branch),
-        ["BadRule: openapi/values.yaml:1:18: properties.a.anyOf: rules cannot stand below 'anyOf'"]
+        ["BadRule: openapi/values.yaml:1:18: properties.a.anyOf: rules are not allowed under 'anyOf'"]
     );
     let many: String = (0..600).map(|_| "  - {expression: 'true'}\n").collect();
     assert_eq!(compile(&format!("x-deckhouse-validations:\n{many}")).unwrap_err().len(), 1);
     let unboolean = schema("x-deckhouse-validations: [{expression: '5', message: m}]");
-    assert_eq!(violations(&unboolean, json!({})), ["RuleFailed: values: m (the rule gives no boolean)"]);
+    assert_eq!(violations(&unboolean, json!({})), ["RuleFailed: values: m (the rule did not return a boolean)"]);
 }
 
 /// What a hostile rule can do to the parser: nest and chain.
@@ -522,7 +522,7 @@ fn costly_rules_are_not_run() {
         });
         let value = json!({"s": "x".repeat(100), "l": (0..200).collect::<Vec<_>>()});
         let shown = violations(&schema(&document.to_string()), value);
-        assert_eq!(shown, ["RuleTooCostly: values: a rule would take too many steps to check"], "{expression}");
+        assert_eq!(shown, ["RuleTooCostly: values: the rule exceeds the CEL cost limit"], "{expression}");
     }
 }
 

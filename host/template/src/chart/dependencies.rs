@@ -3,10 +3,7 @@
 use serde_json::{Map, Value as Json};
 
 use super::{Chart, Dependency, coalesce};
-use crate::{
-    error::Error,
-    funcs::semver::{Constraints, Version},
-};
+use crate::{error::Error, funcs::semver};
 
 type Table = Map<String, Json>;
 
@@ -17,10 +14,7 @@ pub(super) fn process(root: &mut Chart, values: &Table, warnings: &mut Vec<Strin
 }
 
 fn fits(wanted: &str, version: &str) -> bool {
-    if wanted.trim().is_empty() {
-        return true;
-    }
-    Constraints::parse(wanted).zip(Version::parse(version)).is_some_and(|(c, v)| c.allow(&v))
+    wanted.trim().is_empty() || semver::satisfies(version, wanted)
 }
 
 /// The value at a dotted path that is not a table.

@@ -5,10 +5,11 @@ mod layout;
 
 use std::fmt;
 
+use barbless_compat::duration::parse_nanos;
 use jiff::tz::TimeZoneDatabase;
 
+use duration::rounded;
 pub(crate) use duration::{duration_method, duration_text};
-use duration::{parse_duration, rounded};
 use layout::parse;
 
 use super::{Answer, Call, Entry, any, s};
@@ -46,7 +47,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     }),
     ("durationRound", "a", |call, args| {
         let nanos = match any(args, 0) {
-            Value::Str(text) => parse_duration(text).unwrap_or(0),
+            Value::Str(text) => parse_nanos(text).unwrap_or(0),
             Value::Int64(n) => *n,
             Value::Object(object) => match &**object {
                 Object::Duration(nanos) => *nanos,
@@ -128,7 +129,7 @@ fn formatted(call: &mut Call<'_, '_>, layout: &str, value: &Value, zone: &str) -
 fn modify(args: &[Value]) -> Answer {
     let time = time_of(any(args, 1)).ok_or_else(|| Fault::message("not a time"))?;
     let text = s(args, 0);
-    let nanos = parse_duration(text)
+    let nanos = parse_nanos(text)
         .ok_or_else(|| Fault::message(format!("time: invalid duration {}", crate::gofmt::quote(text))))?;
     Ok(wrap(time.plus(nanos)))
 }

@@ -93,6 +93,8 @@ fn versions_follow_masterminds() {
         ("!=1.2.3", "1.2.3", false),
         (">=1.20", "v1.36.0-gke.1", false),
         (">=1.20-0", "v1.36.0-gke.1", true),
+        (">=1.20-0 <2", "v1.36.0-gke.1", true),
+        ("<1-0 || <2", "v1.36.0-gke.1", false),
     ] {
         assert_eq!(
             eval(&format!("semverCompare \"{constraint}\" \"{version}\"")),
@@ -158,6 +160,19 @@ fn what_is_encrypted_can_be_decrypted() {
     );
     assert_eq!(eval(r#"decryptAES "secretkey" "30tEfhuJSVRhpG97XCuWgz2okj7L8vQ1s6V9zVUPeDQ=""#), "plaintext");
     assert!(eval(r#"decryptAES "secret" "AAAA""#).contains("not full blocks"));
+}
+
+#[test]
+fn base32_is_decoded_as_in_go() {
+    for (expression, expected) in [
+        (r#"b32enc "foob""#, "MZXW6YQ="),
+        (r#"b32dec "MZXW\n6YQ=""#, "foob"),
+        (r#"b32dec "MZ======""#, "f"),
+        (r#"b32dec "MZx""#, "illegal base32 data at input byte 2"),
+        (r#"b32dec "MZX=====""#, "illegal base32 data at input byte 3"),
+    ] {
+        assert_eq!(eval(expression), expected, "{expression}");
+    }
 }
 
 #[test]

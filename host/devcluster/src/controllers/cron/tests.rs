@@ -1,5 +1,3 @@
-//! Schedules against times that were worked out by hand.
-
 use super::*;
 
 fn next(schedule: &str, after: &str, zone: &str) -> Option<String> {
@@ -37,6 +35,19 @@ fn clocks_that_are_put_forward_skip_a_time() {
     let zone = "Europe/Berlin";
     assert_eq!(next("30 2 * * *", "2026-03-28T12:00:00Z", zone).as_deref(), Some("2026-03-30T00:30:00Z"));
     assert_eq!(next("0 9 * * *", "2026-07-01T12:00:00Z", zone).as_deref(), Some("2026-07-02T07:00:00Z"));
+}
+
+#[test]
+fn a_repeated_time_fires_once() {
+    let next = |after| next("30 2 * * *", after, "Europe/Berlin");
+    assert_eq!(next("2026-10-24T12:00:00Z").as_deref(), Some("2026-10-25T00:30:00Z"));
+    assert_eq!(next("2026-10-25T01:00:00Z").as_deref(), Some("2026-10-26T01:30:00Z"));
+}
+
+#[test]
+fn the_search_ends_after_five_years() {
+    assert_eq!(next("0 0 29 2 *", "2098-01-01T00:00:00Z", "UTC"), None);
+    assert_eq!(next("0 0 29 2 *", "2099-01-01T00:00:00Z", "UTC").as_deref(), Some("2104-02-29T00:00:00Z"));
 }
 
 #[test]

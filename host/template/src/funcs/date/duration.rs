@@ -1,45 +1,6 @@
-//! Durations: reading, printing, rounding, and their methods.
+//! Durations: printing, rounding, and their methods.
 
 use crate::value::Value;
-
-/// `time.ParseDuration`, in nanoseconds.
-pub(crate) fn parse_duration(text: &str) -> Option<i64> {
-    let (negative, mut rest) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    if rest == "0" {
-        return Some(0);
-    }
-    if rest.is_empty() {
-        return None;
-    }
-    let mut total = 0_f64;
-    let mut exact = 0_i128;
-    while !rest.is_empty() {
-        let length = rest.bytes().take_while(|b| b.is_ascii_digit() || *b == b'.').count();
-        let (number, after) = rest.split_at(length);
-        let unit_length = after.bytes().take_while(|b| !b.is_ascii_digit() && *b != b'.').count();
-        let (unit, after) = after.split_at(unit_length);
-        rest = after;
-        let scale: i64 = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            _ => return None,
-        };
-        match number.parse::<i64>() {
-            Ok(whole) => exact += i128::from(whole) * i128::from(scale),
-            Err(_) => total += number.parse::<f64>().ok()? * scale as f64,
-        }
-    }
-    #[expect(clippy::cast_possible_truncation, reason = "the fraction of a nanosecond is dropped, as in Go")]
-    let sum = exact + total as i128;
-    i64::try_from(if negative { -sum } else { sum }).ok()
-}
 
 /// `time.Duration.String`.
 pub(crate) fn duration_text(nanos: i64) -> String {
