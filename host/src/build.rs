@@ -12,8 +12,6 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use sha2::{Digest, Sha256};
-
 mod cargo;
 mod component;
 mod error;
@@ -162,11 +160,7 @@ fn search_path(options: &Options) -> OsString {
 }
 
 fn finished(name: String, out: &Path, component: &[u8], took: Duration, skipped: bool) -> Built {
-    use std::fmt::Write as _;
-    let mut digest = "sha256:".to_owned();
-    for byte in Sha256::digest(component) {
-        write!(digest, "{byte:02x}").expect("writing to a string cannot fail");
-    }
+    let digest = barbless_engine::run_store::component_digest(component);
     let bytes = component.len() as u64;
     Built { name, component: out.to_owned(), bytes, digest, seconds: took.as_secs_f64(), skipped }
 }

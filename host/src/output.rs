@@ -4,6 +4,8 @@ use std::io::IsTerminal as _;
 
 use barbless_engine::report::Report;
 
+use crate::cli::Output;
+
 /// A document as YAML.
 ///
 /// # Errors
@@ -39,4 +41,19 @@ pub(crate) fn plain_table() -> comfy_table::Table {
 /// Colours are for a terminal whose user did not refuse them.
 pub(crate) fn coloured() -> bool {
     std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+}
+
+/// Prints a document as JSON or YAML, or the text that `table` makes.
+pub(crate) fn document(
+    output: Output,
+    document: &impl serde::Serialize,
+    table: impl FnOnce() -> String,
+) -> Result<(), Report> {
+    print(&match output {
+        Output::Table => table(),
+        Output::Yaml => yaml(document)?,
+        Output::Json => {
+            serde_json::to_string_pretty(document).map_err(|error| Report::of("InternalError", &error))? + "\n"
+        }
+    })
 }

@@ -2,18 +2,10 @@
 
 use std::time::Duration;
 
-/// `90`, `90s`, `2m`, `500ms`.
+/// A Go duration such as `1m30s`, or a whole number of seconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let number: u64 = number.parse().map_err(|_| "it must begin with a number".to_owned())?;
-    let ms = match unit {
-        "ms" => 1,
-        "" | "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(format!("unknown unit '{unit}'; use ms, s, m or h")),
-    };
-    number.checked_mul(ms).map(Duration::from_millis).ok_or_else(|| "it is too long".to_owned())
+    barbless_compat::duration::parse_or_seconds(text)
+        .ok_or_else(|| "expected a duration such as 500ms, 90s or 1m30s; the units are ms, s, m and h".to_owned())
 }
 
 #[cfg(test)]
@@ -21,11 +13,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_have_units() {
-        assert_eq!(duration("90"), Ok(Duration::from_secs(90)));
-        assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
-        assert!(duration("ten").is_err());
-        assert!(duration("1d").is_err());
+    fn durations_are_those_of_go_or_seconds() {
+        for (text, ms) in
+            [("90", 90_000), ("0", 0), ("2m", 120_000), ("500ms", 500), ("1m30s", 90_000), ("1.5h", 5_400_000)]
+        {
+            assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+        for text in ["", "ten", "1d", "-1s", "1m30", "99999999999999999999"] {
+            assert!(duration(text).is_err(), "{text}");
+        }
     }
 }

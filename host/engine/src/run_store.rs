@@ -108,10 +108,6 @@ fn failed(place: &str, error: redb::Error) -> RunsError {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// What a replay of a run needs.
 #[derive(Debug, Clone)]
 pub struct Inputs {

@@ -13,7 +13,7 @@ use barbless_engine::{bundle, setup};
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 
-use crate::cli::{self, Output};
+use crate::cli::{self};
 use crate::output;
 
 pub(crate) mod suite;
@@ -33,7 +33,7 @@ pub(crate) async fn command(args: &cli::Health) -> Result<Exit, Report> {
         Some(name) => Box::pin(of_application(name, args, &assessor, &components)).await?,
         None => of_files(&args.file, &assessor, &components).await?,
     };
-    print(args.output, &json!(health), &table(&health))?;
+    output::document(args.output, &json!(health), || table(&health))?;
     Ok(if args.check && !matches!(health.status.as_str(), "Healthy" | "") { Exit::ChecksFailed } else { Exit::Ok })
 }
 
@@ -167,12 +167,4 @@ fn table(health: &ApplicationHealth) -> String {
         text.push_str(&format!("and {} more, none of them worse\n", counted - health.resources.len()));
     }
     text
-}
-
-pub(super) fn print(output: Output, document: &Value, text: &str) -> Result<(), Report> {
-    match output {
-        Output::Table => output::print(text),
-        Output::Json => output::print(&format!("{document:#}\n")),
-        Output::Yaml => output::print(&output::yaml(document)?),
-    }
 }

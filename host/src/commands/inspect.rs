@@ -15,7 +15,7 @@ use barbless_sandbox::World;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::cli::{Inspect, Output};
+use crate::cli::Inspect;
 use crate::output;
 
 /// Bytes of a component that is looked at.
@@ -53,15 +53,7 @@ pub(crate) async fn command(args: &Inspect) -> Result<Exit, Report> {
     let package = bundle::bindings_beside(&args.component)?;
     let facts = if args.no_run { scanned(&bytes, &package) } else { loaded(&bytes, &package).await };
     let facts = facts.map_err(|report| report.at(place))?;
-    match args.output {
-        Output::Json => {
-            let text = serde_json::to_string_pretty(&facts)
-                .map_err(|error| Report::new("InternalError", error.to_string()))?;
-            output::print(&format!("{text}\n"))?;
-        }
-        Output::Yaml => output::print(&output::yaml(&facts)?)?,
-        Output::Table => output::print(&table(&facts))?,
-    }
+    output::document(args.output, &facts, || table(&facts))?;
     Ok(if facts.problems.is_empty() { Exit::Ok } else { Exit::ChecksFailed })
 }
 

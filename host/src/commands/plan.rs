@@ -23,12 +23,13 @@ use barbless_engine::reconciler::permissions::AutoGrant;
 use barbless_engine::reconciler::{self, Instance, Seed, Services};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::run_store::shown::object_of;
 use barbless_engine::setup;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 use tokio::sync::{broadcast, watch};
 
-use crate::cli::{Output, Plan as Args};
+use crate::cli::Plan as Args;
 use crate::difference::Difference;
 use crate::difference::{self, Budget};
 use crate::local_package;
@@ -95,14 +96,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
         let message = format!("the plan was not made within {:?}", args.timeout);
         Err(Report::new("TimedOut", message).hint("give more time with --timeout").exit(Exit::TimedOut))
     })?;
-    let text = match args.output {
-        Output::Json => serde_json::to_string_pretty(&document)
-            .map(|text| text + "\n")
-            .map_err(|error| Report::new("InternalError", format!("writing JSON: {error}")))?,
-        Output::Yaml => output::yaml(&document)?,
-        Output::Table => text::print(&document, coloured()),
-    };
-    output::print(&text)?;
+    output::document(args.output, &document, || text::print(&document, coloured()))?;
     match document.problems.first() {
         None => Ok(document.exit()),
         Some(problem) => Err(Report {
@@ -540,17 +534,6 @@ impl Writer {
 /// What the last revision rendered of an object.
 fn rendered_last<'a>(last: &'a Record, target: &ObjectRef) -> Option<&'a Value> {
     last.objects.iter().find(|it| it.target == *target).map(|it| &it.object)
-}
-
-/// The object that an operation brings.
-fn object_of(operation: &Operation) -> Option<&Value> {
-    match &operation.action {
-        Action::Create { object }
-        | Action::CreateIfNotExists { object }
-        | Action::CreateOrUpdate { object }
-        | Action::Apply { object } => Some(object),
-        Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
-    }
 }
 
 /// The part of an object that an operation is about.

@@ -19,7 +19,7 @@ use barbless_engine::{bundle, setup};
 use barbless_sandbox::{Component, Sandbox};
 use serde_json::json;
 
-use crate::cli::{Output, Replay};
+use crate::cli::Replay;
 use crate::commands::{runs, test};
 use crate::output;
 use compared::{Comparison, Trace};
@@ -64,24 +64,16 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
         };
     }
     let component = component_digest(&bytes);
-    match args.output {
-        Output::Table => output::print(&text::print(&record, &component, &comparison, args.diff))?,
-        output => {
-            let document = json!({
-                "run": record.id,
-                "application": record.application,
-                "hook": record.hook,
-                "component": record.component,
-                "replayedComponent": component,
-                "identical": comparison.is_identical(),
-                "parts": comparison.parts,
-            });
-            match output {
-                Output::Yaml => output::print(&output::yaml(&document)?)?,
-                _ => output::print(&format!("{document:#}\n"))?,
-            }
-        }
-    }
+    let document = json!({
+        "run": record.id,
+        "application": record.application,
+        "hook": record.hook,
+        "component": record.component,
+        "replayedComponent": component,
+        "identical": comparison.is_identical(),
+        "parts": comparison.parts,
+    });
+    output::document(args.output, &document, || text::print(&record, &component, &comparison, args.diff))?;
     Ok(if comparison.is_identical() { Exit::Ok } else { Exit::Difference })
 }
 

@@ -175,28 +175,8 @@ pub fn nearest<'w>(word: &str, known: &[&'w str]) -> Option<&'w str> {
     let lower = word.to_lowercase();
     known
         .iter()
-        .map(|candidate| (distance(&lower, &candidate.to_lowercase()), *candidate))
+        .map(|candidate| (strsim::levenshtein(&lower, &candidate.to_lowercase()), *candidate))
         .filter(|(distance, candidate)| *distance <= 1 + candidate.len() / 5)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
-}
-
-/// Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = i;
-        let mut left = i + 1;
-        let mut next = vec![left];
-        for (j, y) in b.iter().enumerate() {
-            let above = row.get(j + 1).copied().unwrap_or(usize::MAX - 1);
-            let cell = (diagonal + usize::from(x != *y)).min(above + 1).min(left + 1);
-            next.push(cell);
-            diagonal = above;
-            left = cell;
-        }
-        row = next;
-    }
-    row.last().copied().unwrap_or_default()
 }

@@ -124,7 +124,7 @@ impl Archive {
 
     fn snapshot(&self, sha256: &str) -> Result<Arc<Snapshot>, RunsError> {
         let snapshot: Snapshot = self.parsed(&disk::snapshot_name(sha256))?;
-        if super::hex(&snapshot.sum().digest) == sha256 { Ok(Arc::new(snapshot)) } else { Err(self.damaged(sha256)) }
+        if hex::encode(snapshot.sum().digest) == sha256 { Ok(Arc::new(snapshot)) } else { Err(self.damaged(sha256)) }
     }
 
     fn parsed<T: serde::de::DeserializeOwned>(&self, name: &str) -> Result<T, RunsError> {
@@ -140,5 +140,5 @@ impl Archive {
 
 /// The digest of a component, as records have it.
 pub fn component_digest(bytes: &[u8]) -> String {
-    format!("sha256:{}", super::hex(&Sha256::digest(bytes)))
+    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }

@@ -46,7 +46,7 @@ fn target(target: &ObjectRef) -> Value {
 }
 
 /// The object that an operation writes, if it writes a whole one.
-pub(crate) fn object_of(operation: &Operation) -> Option<&Value> {
+pub fn object_of(operation: &Operation) -> Option<&Value> {
     match &operation.action {
         Action::Create { object }
         | Action::CreateIfNotExists { object }

@@ -48,7 +48,7 @@ pub(crate) fn test(directory: &Path, output: Output) -> Result<Exit, Report> {
     let failures: Vec<String> = failures.collect();
     let (passed, failed) = (ran.len() - failures.len(), failures.len());
     let text = format!("{}{passed} passed, {failed} failed\n", printable(&failures.concat(), true));
-    super::print(output, &json!({"passed": passed, "failed": failed, "cases": ran}), &text)?;
+    crate::output::document(output, &json!({"passed": passed, "failed": failed, "cases": ran}), || text)?;
     Ok(if failed == 0 { Exit::Ok } else { Exit::ChecksFailed })
 }
 

@@ -51,7 +51,7 @@ fn case_of(name: &str, input: &RunInput, outcome: &RunOutcome) -> Result<Value, 
         put("snapshots", Value::Object(snapshots.collect()));
     }
     put("now", json!(moment(input.now_unix_ms)));
-    put("seed", json!(input.seed.iter().map(|byte| format!("{byte:02x}")).collect::<String>()));
+    put("seed", json!(hex::encode(input.seed)));
     put("expect", expect::updated(&case::Expect::default(), false, &actual));
     Ok(Value::Object(case))
 }
