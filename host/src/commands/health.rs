@@ -13,7 +13,7 @@ use barbless_engine::{bundle, setup};
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 
-use crate::cli::{self};
+use crate::cli;
 use crate::output;
 
 pub(crate) mod suite;
