@@ -28,16 +28,15 @@ pub use permissions::Permissions;
 #[derive(Debug, Parser)]
 #[command(name = "barbless", version, about, propagate_version = true)]
 #[command(
-    after_help = "Exit codes: 0 done, 1 failed, 2 wrong usage, 3 a difference was found, 4 timed out, 5 not found, \
-                        6 denied, 7 checks failed, 130 interrupted.\nData goes to standard output, everything else to \
-                        standard error."
+    after_help = "Exit codes: 0 success, 1 failure, 2 usage error, 3 a difference was found, 4 timed out, 5 not found, 6 \
+         denied, 7 checks failed, 130 interrupted.\nData goes to standard output, everything else to standard error."
 )]
 pub struct Cli {
-    /// What is logged: a level, or levels by module such as `barbless=debug,warn`; `warn` unless given, and
-    /// `warn,barbless=info` for the operator.
+    /// Log filter: a level, or levels by module such as `barbless=debug,warn`. Default: `warn`, or `warn,barbless=info`
+    /// for the operator.
     #[arg(long, global = true, env = "BARBLESS_LOG_LEVEL", value_name = "FILTER")]
     pub log_level: Option<String>,
-    /// How log lines look; `text` unless given, and `json` for an operator that does not write to a terminal.
+    /// Log format. Default: `text`, or `json` for an operator that does not write to a terminal.
     #[arg(long, global = true, env = "BARBLESS_LOG_FORMAT", value_enum)]
     pub log_format: Option<LogFormat>,
     /// What to do.
@@ -50,11 +49,11 @@ pub struct Cli {
 pub enum Command {
     /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
-    /// Run the Applications of a cluster, until it is interrupted.
+    /// Run the operator, which reconciles the Applications of a cluster until it is interrupted.
     Operator(Box<Operator>),
     /// Build the hooks of a package: each crate in `hooks/` becomes a component `hooks/<name>.wasm`.
     Build(Build),
-    /// Make, publish and download bundles: packages as OCI images.
+    /// Build, publish and download bundles: packages as OCI images.
     #[command(subcommand)]
     Package(package::Command),
     /// Render the templates of a package, a Helm chart, or an application of a cluster.
@@ -63,35 +62,35 @@ pub enum Command {
     Plan(Plan),
     /// Print the permissions that a package or Helm chart needs, as a block for package.yaml or a grant.
     Permissions(Permissions),
-    /// Run the test cases of a package: what goes into a hook, and what should come of it.
+    /// Run the test cases of a package: hook inputs and their expected results.
     Test(Test),
-    /// Look into the applications of a cluster.
+    /// Inspect the applications of a cluster.
     #[command(flatten)]
     Debug(DebugCommand),
-    /// Show the health of an application, or of the manifests in a file, as Argo CD judges it.
+    /// Show the health of an application, or of the manifests in a file, as Argo CD assesses it.
     Health(Health),
-    /// List the runs of hooks that are kept, or describe one.
+    /// List recorded hook runs, or describe one.
     Runs(Runs),
-    /// Print what hooks logged.
+    /// Print the logs of hooks.
     Logs(Logs),
-    /// Run a recorded run again, with its component or another, and compare what comes of it.
+    /// Replay a recorded run with its own component or another, and compare the results.
     Replay(Replay),
-    /// Say what a component is: imports, hooks, what it asks for, digest and size.
+    /// Describe a component: imports, hooks, requested interfaces, digest and size.
     Inspect(Inspect),
     /// Serve a Kubernetes API from this process, for kubectl and other clients, until it is interrupted; the URL is
     /// printed.
     Devcluster(Devcluster),
-    /// Print the custom resource definitions of the host as YAML.
+    /// Print the CRDs of Barbless as YAML.
     Crds,
     /// Compiles a component from standard input to standard output: the child process of the sandbox.
     #[command(hide = true)]
     CompileComponent,
 }
 
-/// How data is printed.
+/// Output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people.
+    /// Human-readable text.
     Table,
     /// One JSON document.
     Json,
@@ -108,43 +107,44 @@ pub struct Dev {
     /// the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    /// Install, change a setting, delete (of a platform: disable all modules), report, and end.
+    /// Install, change a setting, delete (for a platform: disable all modules), print a summary, and exit.
     #[arg(long)]
     pub once: bool,
     /// Namespace of the application.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,
-    /// Name of the application, 24 characters at most; the name of the package unless given.
+    /// Name of the application, at most 24 characters. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application (YAML or JSON file); those of `dev.yaml` unless given.
+    /// Settings of the application (YAML or JSON file). Default: those in `dev.yaml`.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
-    /// Grant just this (YAML file: `permissions`, optionally `interfaces`), not all that the package asks for.
+    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
-    /// Of a platform: the bundle whose modules are enabled; Default unless given.
+    /// For a platform: the bundle whose modules are enabled. Default: `Default`.
     #[arg(long, value_name = "NAME")]
     pub bundle: Option<String>,
-    /// Of a platform: its edition.
+    /// For a platform: its edition.
     #[arg(long, value_name = "NAME")]
     pub edition: Option<String>,
-    /// Write a kubeconfig of the cluster to this file; a platform gets a temporary one unless given.
+    /// Write a kubeconfig for the cluster to this file. Default for a platform: a temporary file.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Address of the Kubernetes API for kubectl; port 0 takes a free one.
+    /// Address of the Kubernetes API for kubectl; port 0 picks a free port.
     #[arg(long, env = "BARBLESS_DEV_LISTEN", default_value = "127.0.0.1:0")]
     pub listen: SocketAddr,
-    /// Address for measurements in the text format of Prometheus: `/metrics` of the host, `/metrics/hooks` of hooks.
+    /// Address for Prometheus metrics: `/metrics` for the host, `/metrics/hooks` for hooks.
     #[arg(long, env = "BARBLESS_METRICS_LISTEN", value_name = "ADDRESS")]
     pub metrics_listen: Option<SocketAddr>,
     /// Keep the cluster and the run records in this folder.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// How long installing, changing and deleting may take, each.
+    /// Timeout for each of install, change and delete.
     #[arg(long, default_value = "120s", value_parser = duration)]
     pub timeout: Duration,
-    /// How the summary of --once is printed.
+    /// Output format of the --once summary.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
     /// Custom health checks.
@@ -155,22 +155,22 @@ pub struct Dev {
 /// `barbless devcluster`
 #[derive(Debug, Args)]
 pub struct Devcluster {
-    /// Address to listen on. Without --rbac, whoever reaches it may do everything: there are no passwords.
+    /// Address to listen on. Without --rbac, there is no authentication, and any client has full access.
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     pub address: IpAddr,
-    /// Port to listen on; 0 takes a free one.
+    /// Port to listen on; 0 picks a free port.
     #[arg(long, env = "BARBLESS_DEVCLUSTER_PORT", default_value_t = 8001)]
     pub port: u16,
     /// Keep the cluster in this folder.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Write a kubeconfig of the cluster to this file.
+    /// Write a kubeconfig for the cluster to this file.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Let Deployments, Jobs, Pods and other workloads be as they are written: nothing becomes ready.
+    /// Disable the simulated controllers: Deployments, Jobs, Pods and other workloads never become ready.
     #[arg(long)]
     pub no_controllers: bool,
-    /// Let roles and bindings say who may do what. The kubeconfig has the token of an administrator.
+    /// Enforce RBAC. The kubeconfig contains an administrator's token.
     #[arg(long, requires = "kubeconfig")]
     pub rbac: bool,
 }
@@ -186,15 +186,15 @@ impl Devcluster {
 /// `barbless build`
 #[derive(Debug, Args)]
 pub struct Build {
-    /// Folder of the package, or of a platform: one with `modules/`.
+    /// Folder of the package, or of a platform (one with `modules/`).
     pub package: PathBuf,
     /// Build even if nothing changed.
     #[arg(long)]
     pub force: bool,
-    /// The folder is no package: build each crate in it, with the components beside the crates.
+    /// Treat the folder as a set of crates, not a package: build each one and write its component next to it.
     #[arg(long)]
     pub crates: bool,
-    /// Folder for what the compiler leaves behind, shared by all hooks.
+    /// Cargo target folder, shared by all hooks.
     #[arg(long, env = "BARBLESS_GUEST_TARGET_DIR", value_name = "DIR")]
     pub target_dir: Option<PathBuf>,
 }
@@ -202,11 +202,11 @@ pub struct Build {
 /// `barbless render`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "A chart is rendered as `helm template` renders it: the same bytes in the same order. Of the ways to \
-                        give values, later ones win: --values, --set-json, --set, --set-string, --set-file, \
-                        --set-literal.\nRandom functions (randAlphaNum, uuidv4, genCA, htpasswd, …) take their \
-                        randomness from the namespace and the name, and `now` is 1970, or SOURCE_DATE_EPOCH if that is \
-                        set: the same chart gives the same text again. --random does it as Helm does."
+    after_help = "A chart is rendered as `helm template` renders it: the same bytes in the same order. Value flags, from \
+         lowest to highest precedence: --values, --set-json, --set, --set-string, --set-file, --set-literal.\nRandom \
+         functions (randAlphaNum, uuidv4, genCA, htpasswd, …) are seeded from the namespace and the name, and `now` \
+         is 1970, or SOURCE_DATE_EPOCH if that is set: the same chart always renders the same output. --random \
+         behaves as Helm does."
 )]
 pub struct Render {
     /// Folder of the package or chart, or a packed chart (.tgz); or NAMESPACE/NAME of an application, which the
@@ -219,58 +219,59 @@ pub struct Render {
     /// Settings of a package, or values of a chart (YAML or JSON files, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE")]
     pub values: Vec<PathBuf>,
-    /// Values on the command line: `a.b=1,c[0]=x,d={y,z}`; numbers, booleans and null are read as such.
+    /// Set values (`a.b=1,c[0]=x,d={y,z}`); numbers, booleans and null keep their types.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
-    /// The same, but every value is a text.
+    /// Set string values (`key=value,...`).
     #[arg(long, value_name = "KEY=TEXT")]
     pub set_string: Vec<String>,
-    /// The same, but every value is JSON; or one JSON object.
+    /// Set JSON values (`key=json,...`), or pass one JSON object.
     #[arg(long, value_name = "KEY=JSON")]
     pub set_json: Vec<String>,
-    /// The same, but every value is the name of a file, whose content it becomes.
+    /// Set values from the contents of files (`key=path,...`).
     #[arg(long, value_name = "KEY=FILE")]
     pub set_file: Vec<String>,
-    /// One value, the text behind the equals sign as it stands.
+    /// Set one literal string value (`key=value`), without parsing the value.
     #[arg(long, value_name = "KEY=TEXT")]
     pub set_literal: Vec<String>,
     /// Namespace of the application or release.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,
-    /// Name of the application or release; the name of the package, or `release-name`, unless given.
+    /// Name of the application or release. Default: the name of the package, or `release-name`.
     #[arg(long)]
     pub name: Option<String>,
-    /// Version of Kubernetes that templates see; by default v1.37.0 for a package, and what Helm assumes for a chart.
+    /// Kubernetes version for `.Capabilities.KubeVersion`. Default: v1.37.0 for a package, Helm's default for a chart.
     #[arg(long, value_name = "VERSION", value_parser = barbless_template::kube_version)]
     pub kube_version: Option<String>,
-    /// More versions of APIs that templates see, such as `monitoring.coreos.com/v1` or `apps/v1/Deployment`.
+    /// Additional API versions for `.Capabilities.APIVersions`, such as `monitoring.coreos.com/v1` or
+    /// `apps/v1/Deployment`.
     #[arg(short, long, value_name = "VERSION", value_delimiter = ',')]
     pub api_versions: Vec<String>,
-    /// Show what stands in `crds/`, too.
+    /// Include the CRDs in `crds/`.
     #[arg(long)]
     pub include_crds: bool,
-    /// Show only what these templates of a chart write, such as `templates/web.yaml`.
+    /// Show only the output of these chart templates, such as `templates/web.yaml`.
     #[arg(short, long, value_name = "TEMPLATE")]
     pub show_only: Vec<String>,
-    /// Leave out Helm hooks.
+    /// Omit Helm hooks.
     #[arg(long)]
     pub no_hooks: bool,
-    /// Leave out Helm hooks that are tests.
+    /// Omit Helm test hooks.
     #[arg(long)]
     pub skip_tests: bool,
-    /// Templates see an upgrade and not an installation.
+    /// Set `.Release.IsUpgrade` instead of `.Release.IsInstall`.
     #[arg(long)]
     pub is_upgrade: bool,
-    /// Render a chart although the values do not fit its `values.schema.json`.
+    /// Do not validate a chart's values against its `values.schema.json`.
     #[arg(long)]
     pub skip_schema_validation: bool,
-    /// Fresh randomness and the time of day, as in Helm.
+    /// Use real randomness and the current time, as Helm does.
     #[arg(long)]
     pub random: bool,
-    /// How the objects of an application are printed; as a YAML stream unless given.
+    /// Output format for the objects of an application. Default: a YAML stream.
     #[arg(short, long, value_enum, help_heading = "Cluster")]
     pub output: Option<Listing>,
-    /// Show the contents of the Secrets of an application, and everything else that is masked otherwise.
+    /// Show the contents of the application's Secrets and other redacted values.
     #[arg(long, help_heading = "Cluster")]
     pub show_secrets: bool,
     /// The cluster of an application.
@@ -304,9 +305,9 @@ impl Render {
 /// `barbless plan`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Hooks run for real, but nothing that they ask for is carried out, and nothing is written to the \
-                        cluster.\nThe cluster is that of --kubeconfig or --context, else a copy of the one that \
-                        `barbless dev --data-dir` keeps, else that of KUBECONFIG, else an empty one."
+    after_help = "Hooks run, but their operations are not applied, and nothing is written to the cluster.\nThe cluster is the \
+         first of: --kubeconfig or --context, a copy of the one that `barbless dev --data-dir` stores, KUBECONFIG, \
+         an empty cluster."
 )]
 pub struct Plan {
     /// Folder of the package or Helm chart, or a chart archive (.tgz).
@@ -318,38 +319,39 @@ pub struct Plan {
     /// Namespace of the application.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,
-    /// Name of the application; the name of the package unless given.
+    /// Name of the application. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application (YAML or JSON file); unless given, those of the Application in the cluster, or of
+    /// Settings of the application (YAML or JSON file). Default: those of the Application in the cluster, or those in
     /// `dev.yaml` for a development cluster.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
-    /// Grant just this (YAML file: `permissions`, optionally `interfaces`), not all that the package asks for.
+    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
     /// Plan against the cluster of this kubeconfig.
     #[arg(long, value_name = "FILE", conflicts_with = "data_dir")]
     pub kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig.
+    /// Kubeconfig context to use.
     #[arg(long, value_name = "NAME", conflicts_with = "data_dir")]
     pub context: Option<String>,
     /// Plan against a copy of the cluster that `barbless dev --data-dir` keeps in this folder.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Leave Helm hooks out. Hooks of the package run: the values depend on them.
+    /// Omit Helm hooks. The package's own hooks still run, because the values depend on them.
     #[arg(long)]
     pub no_hooks: bool,
-    /// Show the contents of Secrets, and everything else that is masked otherwise.
+    /// Show the contents of Secrets and other redacted values.
     #[arg(long)]
     pub show_secrets: bool,
-    /// The moment that hooks and templates see, such as 2026-01-31T12:00:00Z; now unless given.
+    /// The time that hooks and templates see, such as 2026-01-31T12:00:00Z. Default: the current time.
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub now: Option<Time>,
-    /// How long making the plan may take.
+    /// Timeout for computing the plan.
     #[arg(long, default_value = "120s", value_parser = duration)]
     pub timeout: Duration,
-    /// How the plan is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
 }
@@ -357,12 +359,12 @@ pub struct Plan {
 /// `barbless inspect`
 #[derive(Debug, Args)]
 pub struct Inspect {
-    /// The component.
+    /// The component file (.wasm).
     pub component: PathBuf,
-    /// How it is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
-    /// Do not run the component, not even to ask for its hooks: show what the file says of itself.
+    /// Do not run the component, even to list its hooks: show only the metadata in the file.
     #[arg(long)]
     pub no_run: bool,
 }

@@ -25,15 +25,13 @@ fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
     let failed = |code| Report::of(code, error);
     let report = match error.data_trouble() {
         Some(DataTrouble::InUse) => Report::new("DataDirInUse", "another process has the development cluster open")
-            .hint("end the other barbless dev first, or give another --data-dir"),
+            .hint("stop the other barbless dev first, or use another --data-dir"),
         Some(DataTrouble::Denied) => {
-            failed("DataDirUnusable").hint("let this user write to the folder, or give another --data-dir")
+            failed("DataDirUnusable").hint("make the folder writable by this user, or use another --data-dir")
         }
         Some(DataTrouble::Damaged) => failed("DevClusterFailed")
-            .hint("the data of the folder may be damaged: remove the folder, or give another --data-dir"),
-        Some(DataTrouble::Other) => {
-            failed("DataDirUnusable").hint("is there room on the disk, and is the folder on it?")
-        }
+            .hint("the data in the folder may be corrupt: remove the folder, or use another --data-dir"),
+        Some(DataTrouble::Other) => failed("DataDirUnusable").hint("check that the disk has free space and is mounted"),
         None => failed("DevClusterFailed"),
     };
     match data_dir {
@@ -58,7 +56,7 @@ fn may_replace(path: &Path) -> Result<(), Report> {
     if has_content && !kube::config::Kubeconfig::read_from(path).is_ok_and(is_ours) {
         return Err(Report::new("KubeconfigNotWritten", "the file has other contents, which would be lost")
             .at(path.display().to_string())
-            .hint("give --kubeconfig a new file")
+            .hint("pass a new file to --kubeconfig")
             .exit(Exit::Usage));
     }
     Ok(())

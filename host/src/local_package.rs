@@ -101,7 +101,7 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
             Value::Object(settings) => settings,
             Value::Null => Map::new(),
             _ => {
-                let report = Report::new("BadSettings", "settings are an object");
+                let report = Report::new("BadSettings", "settings must be an object");
                 return Err(report.at(path.display().to_string()).exit(Exit::Usage));
             }
         };
@@ -126,7 +126,7 @@ pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     if source.manifest_file().is_none() && !source.is_chart() {
         return Err(Report::new("ManifestMissing", "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
-            .hint("give the folder of a package or of a Helm chart, or a chart archive (.tgz)")
+            .hint("pass the folder of a package or of a Helm chart, or a chart archive (.tgz)")
             .exit(Exit::NotFound));
     }
     source.manifest().map_err(|problems| Report::from(report::failure_of(&problems)))
@@ -181,7 +181,7 @@ pub(crate) fn default_name_at(path: &Path, package: &str) -> String {
 /// `BadName`, which is wrong usage.
 pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
     ApplicationId::new(namespace, name).map_err(|error| {
-        Report::new("BadName", error.to_string()).hint("give another --name or --namespace").exit(Exit::Usage)
+        Report::new("BadName", error.to_string()).hint("use another --name or --namespace").exit(Exit::Usage)
     })
 }
 

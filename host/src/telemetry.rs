@@ -23,12 +23,12 @@ const OPERATOR_FILTER: &str = "warn,barbless=info";
 /// What other commands log. They show what happens to an application in their own output.
 const COMMAND_FILTER: &str = "warn,barbless::application=off,barbless::hook=off";
 
-/// How log lines look.
+/// Log format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For machines: one JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 

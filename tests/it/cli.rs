@@ -91,7 +91,7 @@ fn runs_of_earlier_sessions_with_the_same_folder_are_not_counted() {
     let (_, output) = runs("1ms");
     let said = text(&output.stderr);
     assert_eq!(output.status.code(), Some(4), "{said}");
-    assert!(said.contains("did not end within 1ms: "), "{said}");
+    assert!(said.contains("did not finish within 1ms: "), "{said}");
     assert!(!said.contains("the status is not written"), "the end of the API is no news: {said}");
 }
 

@@ -30,8 +30,8 @@ mod tests;
 pub use activity::{Activity, Milestone};
 pub use facts::Facts;
 
-/// In the message of a module, before the name of the failing one that it waits for.
-pub const HELD_UP_BY: &str = "held up by the failure of ";
+/// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
+pub const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
 

@@ -81,7 +81,7 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
     if !folder.is_dir() {
         return Err(Report::new("PackageNotFound", "there is no such folder")
             .at(shown)
-            .hint("give the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)")
+            .hint("pass the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)")
             .exit(crate::report::Exit::NotFound));
     }
     Ok(checkout::scan_hooks(folder).record(below(folder, "")?))
@@ -172,9 +172,11 @@ pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Res
                     continue;
                 }
                 if depth >= DEPTH {
-                    return Err(
-                        Report::new("PackageTooDeep", format!("more than {DEPTH} folders below each other")).at(place)
-                    );
+                    return Err(Report::new(
+                        "PackageTooDeep",
+                        format!("folders are nested more than {DEPTH} levels deep"),
+                    )
+                    .at(place));
                 }
                 open.push((path, inner, depth + 1));
             } else if !belongs(&inner) {
@@ -185,9 +187,9 @@ pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Res
                 if exclusions.skips_link(&inner) {
                     continue;
                 }
-                return Err(Report::new("PackageLink", "links must lead to a file of the package")
+                return Err(Report::new("PackageLink", "symlinks must point to a file inside the package")
                     .at(place)
-                    .hint("replace the link by what it leads to, or list it in .helmignore"));
+                    .hint("replace the symlink with its target, or list it in .helmignore"));
             } else {
                 return Err(Report::new("PackageOddFile", "neither a file nor a folder").at(place));
             }

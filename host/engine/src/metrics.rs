@@ -136,7 +136,7 @@ pub async fn serve(listen: SocketAddr, router: Router) -> std::io::Result<(Socke
     let address = listener.local_addr()?;
     let serving = tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).await {
-            tracing::error!(%error, "measurements are no longer served");
+            tracing::error!(%error, "metrics are no longer served");
         }
     });
     Ok((address, AbortOnDropHandle::new(serving)))
@@ -251,7 +251,7 @@ impl Collector for HooksPage {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let measured = locked(&self.0.0.measured);
         for (name, of, series) in measured.hooks() {
-            let mut written = encoder.encode_descriptor(name, "Measured by a hook", None, kind(of))?;
+            let mut written = encoder.encode_descriptor(name, "Reported by a hook", None, kind(of))?;
             for Shown { labels, value } in series {
                 write(&mut written, &labels, value)?;
             }

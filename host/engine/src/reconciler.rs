@@ -419,7 +419,7 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     let begun = Instant::now();
     let work = tokio::spawn(act_if_approved(Arc::clone(&context), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
-        tracing::error!(application = %context.instance.id, %error, "an effect ended in a panic: this is a bug of the host");
+        tracing::error!(application = %context.instance.id, %error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
     });
     match &answer {
@@ -546,7 +546,7 @@ fn words(effect: &Effect) -> String {
     match effect {
         Effect::Deploy { version, .. } => format!("fetch package {version}"),
         Effect::Load { version, .. } => format!("load package {version}"),
-        Effect::Adopt { .. } => "take the loaded package into use".to_owned(),
+        Effect::Adopt { .. } => "activate the loaded package".to_owned(),
         Effect::CheckRequirements { .. } => "check requirements".to_owned(),
         Effect::Configure { .. } => "check settings".to_owned(),
         Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
@@ -554,21 +554,21 @@ fn words(effect: &Effect) -> String {
         Effect::RunHook { hook, trigger, .. } => format!("hook '{hook}' ({})", trigger.as_str()),
         Effect::Render { .. } => "render templates".to_owned(),
         Effect::Apply { .. } => "apply objects".to_owned(),
-        Effect::CheckDrift { .. } => "look for missing objects".to_owned(),
-        Effect::PinRollback { .. } => "look up the revision to go back to".to_owned(),
+        Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
+        Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
         Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
-        Effect::SettleRollback { .. } => "take the request for the rollback off".to_owned(),
+        Effect::SettleRollback { .. } => "clear the rollback request".to_owned(),
         Effect::Uninstall { .. } => "remove objects".to_owned(),
         Effect::Purge { .. } => "delete orphans".to_owned(),
-        Effect::Undeploy { .. } => "forget package".to_owned(),
-        Effect::PersistDeletion { step, .. } => format!("write down deletion step {}", step.as_str()),
-        Effect::PersistSuspension { .. } => "write down the step of the suspension".to_owned(),
+        Effect::Undeploy { .. } => "unload package".to_owned(),
+        Effect::PersistDeletion { step, .. } => format!("record deletion step {}", step.as_str()),
+        Effect::PersistSuspension { .. } => "record suspension step".to_owned(),
         Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
-        Effect::CheckEnabled { .. } => "ask whether it is enabled".to_owned(),
-        Effect::EnsureCrds { .. } => "apply definitions".to_owned(),
+        Effect::CheckEnabled { .. } => "check whether it is enabled".to_owned(),
+        Effect::EnsureCrds { .. } => "apply CRDs".to_owned(),
         Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
         Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
-        Effect::Signal(_) => "tell the scheduler".to_owned(),
+        Effect::Signal(_) => "notify the scheduler".to_owned(),
         Effect::Cancel { .. } => "cancel".to_owned(),
         Effect::WriteStatus(_) => "write status".to_owned(),
     }
@@ -581,7 +581,7 @@ fn outcome(answer: &Answer) -> String {
         Answer::Requirements(unmet) => unmet.join("; "),
         Answer::Rendered(rendered) => match &rendered.released {
             Some(last) if last.digest == rendered.digest && rendered.missing == 0 => "unchanged".to_owned(),
-            Some(last) if last.holds_against(&rendered.digest) => "put aside by a rollback".to_owned(),
+            Some(last) if last.holds_against(&rendered.digest) => "superseded by a rollback".to_owned(),
             Some(_) => "changed".to_owned(),
             None => "new".to_owned(),
         },

@@ -57,7 +57,7 @@ pub enum RunsError {
         source: Box<redb::Error>,
     },
     /// The file is no data file, or is damaged.
-    #[error("the run records at {path} are damaged ({why})")]
+    #[error("the run records at {path} are corrupt ({why})")]
     Damaged {
         /// The file.
         path: String,
@@ -83,7 +83,7 @@ pub enum RunsError {
     #[error("starting the thread that writes run records")]
     Thread(#[source] std::io::Error),
     /// The disk is too slow, or its thread is gone.
-    #[error("{UNWRITTEN} run records wait for the disk already")]
+    #[error("{UNWRITTEN} run records are already waiting to be written")]
     Behind,
 }
 
@@ -95,9 +95,10 @@ fn failed(place: &str, error: redb::Error) -> RunsError {
     match error {
         redb::Error::Corrupted(why) => RunsError::Damaged { path: place.to_owned(), why },
         // Of another format, or a bit of its head is wrong: it is put aside whole.
-        redb::Error::UpgradeRequired(format) => {
-            RunsError::Damaged { path: place.to_owned(), why: format!("it has format {format}, which is not read") }
-        }
+        redb::Error::UpgradeRequired(format) => RunsError::Damaged {
+            path: place.to_owned(),
+            why: format!("it has format {format}, which is not supported"),
+        },
         // What is no file of the library, or ends too early.
         redb::Error::Io(error)
             if matches!(error.kind(), std::io::ErrorKind::InvalidData | std::io::ErrorKind::UnexpectedEof) =>
@@ -175,7 +176,7 @@ impl Drop for Writer {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the thread that writes run records ended in a panic: this is a bug of the host");
+            tracing::error!("the thread that writes run records panicked: this is a bug in Barbless");
         }
     }
 }
@@ -286,9 +287,8 @@ impl State {
 
 /// The library of the data file panics on some damage. Such a panic leaves nothing of ours half done.
 fn guarded<T>(path: &str, work: impl FnOnce() -> Result<T, RunsError>) -> Result<T, RunsError> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
-        Err(RunsError::Damaged { path: path.to_owned(), why: "reading it ended in a panic".to_owned() })
-    })
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| Err(RunsError::Damaged { path: path.to_owned(), why: "reading it panicked".to_owned() }))
 }
 
 impl RunLog {
@@ -320,7 +320,7 @@ impl RunLog {
         match Self::read(&path, RECORD_DOCUMENTS_BYTES) {
             Err(damaged @ RunsError::Damaged { .. }) => {
                 let aside = folder.join("runs.redb.damaged");
-                tracing::warn!(error = %damaged, aside = %aside.display(), "the history of runs begins anew");
+                tracing::warn!(error = %damaged, aside = %aside.display(), "starting a new run history");
                 let failed = |source: std::io::Error| RunsError::Open {
                     path: path.display().to_string(),
                     source: Box::new(source.into()),
@@ -428,7 +428,7 @@ impl RunLog {
             && let Err(error) = self.hand_over(None, dropped)
         {
             // They are dropped again when the file is opened next.
-            tracing::warn!(records = dropped.len(), %error, "run records stay on disk");
+            tracing::warn!(records = dropped.len(), %error, "cannot delete old run records from disk");
         }
     }
 

@@ -82,9 +82,9 @@ fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {
     if let Some(KubeconfigError::Parse(error)) = error.downcast_ref() {
         let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
         return Report::new("BadKubeconfig", format!("the kubeconfig is malformed{}", place.unwrap_or_default()))
-            .hint("correct it, or give another one with --kubeconfig");
+            .hint("fix it, or pass another one with --kubeconfig");
     }
-    Report::of("BadKubeconfig", error).hint("give a kubeconfig with --kubeconfig")
+    Report::of("BadKubeconfig", error).hint("pass a kubeconfig with --kubeconfig")
 }
 
 /// A client that asks a router, with a namespace for what names none.

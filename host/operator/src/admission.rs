@@ -89,7 +89,7 @@ async fn answer(
             webhook.review(RawReview { new, old }, &user_info, patience).boxed().await
         }
         ("DELETE" | "CONNECT", ..) => Ok(Decision::default()),
-        _ => Err(Failure::new("BadReview", "the objects of the request do not fit its operation")),
+        _ => Err(Failure::new("BadReview", "the objects of the request do not match its operation")),
     };
     let decision = decided.unwrap_or_else(|failure| {
         let mut decision = Decision::default();
@@ -117,7 +117,7 @@ fn patience(query: &str) -> Duration {
 
 async fn by<T>(deadline: Instant, what: &str, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     timeout_at(deadline, work).await.unwrap_or_else(|_| {
-        let failure = Failure::new("AdmissionTimedOut", format!("{what} takes too long")).hint("try again");
+        let failure = Failure::new("AdmissionTimedOut", format!("{what} timed out")).hint("try again");
         Err(Failure { retry_after_ms: Some(1000), ..failure })
     })
 }

@@ -139,7 +139,7 @@ impl Catalogue {
             cluster.catalogue_object(Kind::Repository, id.repository()).await.map_err(|error| api_failure(&error))?;
         let object = object.ok_or_else(|| {
             Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
-                .hint("`kubectl get packagerepositories` lists those for spec.packageRepositoryName")
+                .hint("`kubectl get packagerepositories` lists the valid values of spec.packageRepositoryName")
         })?;
         let remote = self.remote(Repository::of(&object));
         let address = remote.repository.access.clone()?.address();

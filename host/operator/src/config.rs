@@ -66,7 +66,7 @@ impl Config {
         {
             return Err(Report::new("PackageNotFound", "there is no such folder")
                 .at(folder.display().to_string())
-                .hint("give --packages a folder of packages")
+                .hint("pass a folder of packages to --packages")
                 .exit(Exit::NotFound));
         }
         let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;

@@ -131,7 +131,7 @@ impl Operator {
     async fn work(&mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
         let shared = Arc::clone(&self.shared);
         let election = Election::new(&shared);
-        let broken = || Report::new("InternalError", "a task of the operator ended: this is a bug of the host");
+        let broken = || Report::new("InternalError", "an operator task stopped: this is a bug in Barbless");
         let mut shutdown = std::pin::pin!(shutdown);
         tokio::select! {
             won = election.win() => won?,
@@ -152,7 +152,7 @@ impl Operator {
             tracing::info!("shutting down");
             stop.cancel();
             tokio::time::sleep(SHUTDOWN).await;
-            tracing::warn!("not every application has finished; the next leader goes on with them");
+            tracing::warn!("not every application has finished; the next leader resumes them");
         };
         let outcome = tokio::select! {
             lost = election.keep() => Err(lost),

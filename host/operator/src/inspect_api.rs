@@ -91,8 +91,8 @@ async fn handle(
 
 async fn in_time(work: impl Future<Output = Result<Value, Report>>) -> Result<Value, Report> {
     tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
-        Report::new("TimedOut", format!("the operator has no answer after {WORK_TIME:?}"))
-            .hint("ask for less, or check the API server")
+        Report::new("TimedOut", format!("the operator did not respond within {WORK_TIME:?}"))
+            .hint("narrow the request, or check the API server")
             .exit(Exit::TimedOut)
     })?
 }
@@ -105,7 +105,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
     }
     if !shared.is_leader() {
         return Err(Report::new("NotLeader", format!("{} is not the leader", shared.config.identity))
-            .hint("ask the holder of the Lease; during a hand-over, try again in a moment"));
+            .hint("send the request to the holder of the Lease; during a leader change, retry shortly"));
     }
     leader::document(shared, query).await
 }

@@ -44,7 +44,7 @@ pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &Cancellation
                 conductor.loops.values().for_each(Handle::drain);
                 join_all(conductor.loops.values().map(Handle::ended)).await;
                 let Some(why) = why else { return };
-                tracing::info!(why, "the modules start anew");
+                tracing::info!(why, "restarting the modules");
                 failures = 0;
             }
             Err(error) => tracing::warn!(error = error.chain(), "the modules cannot start yet"),
@@ -73,7 +73,7 @@ async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<Modu
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
     let removed =
         Failure::new("ModuleRemoved", "the platform no longer has this module: its hooks and webhooks do not run")
-            .hint("it is purged when a converge has ended; see barbless queue list");
+            .hint("it is purged when a converge has finished; see barbless queue list");
     for module in cluster.modules().await? {
         if module.namespace == modules.namespace && modules.graph.id(&module.name).is_none() {
             cluster.refuse_module(&module, &removed).await?;
@@ -264,7 +264,7 @@ impl<'a> Conductor<'a> {
                     // The last signals of the old loop come first.
                     Some((module, recorded)) = ends.next(), if is_drained => {
                         if !self.restarting.remove(&module) {
-                            return Some("a loop ended in a panic: this is a bug of the host");
+                            return Some("a reconcile loop panicked: this is a bug in Barbless");
                         }
                         Box::pin(self.restart(module, &seen[&module], recorded)).await;
                         ends.push(self.ended(module));

@@ -46,14 +46,13 @@ impl Modules {
         let graph = Graph::new(modules).map_err(|cycle| {
             Report::of("DependencyCycle", &cycle)
                 .at(dir.display().to_string())
-                .hint("take one of these requirements out of its manifest")
+                .hint("remove one of these requirements from its manifest")
                 .exit(Exit::Usage)
         })?;
         let mut by_id = BTreeMap::new();
         for package in packages.into_iter().chain([folder.global]) {
-            let id = ApplicationId::module(namespace, &package.manifest.name).map_err(|bad| {
-                Report::of("BadName", &bad).hint("give another --modules-namespace").exit(Exit::Usage)
-            })?;
+            let id = ApplicationId::module(namespace, &package.manifest.name)
+                .map_err(|bad| Report::of("BadName", &bad).hint("use another --modules-namespace").exit(Exit::Usage))?;
             by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
         }
         let (doubtful_defaults, running, paused) = Default::default();

@@ -62,7 +62,7 @@ impl Server {
                 .exit(Exit::Usage));
         }
         let taken = |error: std::io::Error| {
-            Report::of("ListenFailed", &error).at(address.to_string()).hint("give another address with --secure-listen")
+            Report::of("ListenFailed", &error).at(address.to_string()).hint("use another address with --secure-listen")
         };
         let listener = TcpListener::bind(address).await.map_err(taken)?;
         let address = listener.local_addr().map_err(taken)?;
@@ -138,7 +138,7 @@ impl Serving {
     pub async fn drain(self) {
         drop(self.stop);
         if let Err(error) = self.task.await {
-            tracing::error!(%error, "the HTTPS server ended in a panic: this is a bug of the host");
+            tracing::error!(%error, "the HTTPS server panicked: this is a bug in Barbless");
         }
     }
 }

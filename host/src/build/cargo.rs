@@ -175,7 +175,7 @@ impl Excerpt {
     pub(super) fn into_text(self) -> String {
         let mut text = String::from_utf8_lossy(&self.head).into_owned();
         if self.dropped > 0 {
-            text.push_str(&format!("\n… {} bytes left out …\n", self.dropped));
+            text.push_str(&format!("\n… {} bytes omitted …\n", self.dropped));
         }
         let tail: Vec<u8> = self.tail.into();
         text.push_str(&String::from_utf8_lossy(&tail));

@@ -56,7 +56,7 @@ pub enum BuildError {
         output: String,
     },
     /// The crate makes no wasm module.
-    #[error("hook crate {name} makes no wasm module")]
+    #[error("hook crate {name} does not produce a wasm module")]
     NoModule {
         /// The crate.
         name: String,
@@ -70,7 +70,7 @@ pub enum BuildError {
         bytes_max: u64,
     },
     /// The module cannot become a component.
-    #[error("the module of hook crate {name} cannot become a component")]
+    #[error("the module of hook crate {name} cannot be converted to a component")]
     Encode {
         /// The crate.
         name: String,
@@ -119,11 +119,12 @@ impl BuildError {
             Self::NoHooks { .. } => "write `barbless_sdk::component!();` once at the top level of the crate",
             Self::TooLarge { .. } => "set `opt-level = \"s\"`, `lto = true` and `strip = true` in `[profile.release]`",
             Self::Encode { .. } => {
-                "the module may import only what the contract has: no other crate may call into the environment"
+                "the module may import only the interfaces of the contract: no other crate may call into the \
+                 environment"
             }
-            Self::TimedOut { .. } => "build it once by hand, or give more time",
+            Self::TimedOut { .. } => "build it once manually, or allow more time",
             Self::NoPackageName { .. } => "each folder in hooks/ with a Cargo.toml is built: give it `[package] name`",
-            Self::Compile { .. } => "the first error of the compiler is the one to look at",
+            Self::Compile { .. } => "start with the first compiler error",
             Self::Spawn { .. } | Self::Read { .. } | Self::Write { .. } => return None,
         };
         Some(hint.to_owned())
@@ -143,9 +144,8 @@ impl BuildError {
     }
 }
 
-const INSTALL: &str = "install one of these:\n\
-    - with rustup: `rustup target add wasm32-unknown-unknown`\n\
-    - on Debian: `apt-get install rustc-web cargo-web rust-web-src lld` (the standard library is then built along)";
+const INSTALL: &str = "install one of these:\n- with rustup: `rustup target add wasm32-unknown-unknown`\n- on Debian: `apt-get install \
+     rustc-web cargo-web rust-web-src lld` (the standard library is then built from source)";
 
 /// A toolchain that could not be used.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -106,7 +106,7 @@ fn of_a_long_output_the_beginning_and_the_end_are_kept() {
     excerpt.add(b"aborting");
     let text = excerpt.into_text();
     assert!(text.starts_with("first error\n") && text.ends_with("aborting"));
-    assert!(text.contains("bytes left out"));
+    assert!(text.contains("bytes omitted"));
     assert!(text.len() < 20 << 10);
 
     let mut short = cargo::Excerpt::default();

@@ -17,7 +17,7 @@ pub enum DebugCommand {
     Status(One),
     /// Explain why an application is not ready, down to the hook or container, and what to run next.
     Why(One),
-    /// Show the objects of an application with what they own, and their health.
+    /// Show the objects of an application with their dependents, and their health.
     Tree(One),
     /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
     #[command(subcommand)]
@@ -26,42 +26,43 @@ pub enum DebugCommand {
     Snapshots(Snapshots),
     /// Show which applications may run, their unmet requirements, and when their hooks are due.
     Scheduler(Many),
-    /// Print what the operator knows of applications: internal conditions, package, grant, hooks, values.
+    /// Print the operator's internal state for applications: internal conditions, package, grant, hooks, values.
     #[command(mut_arg("output", |output| output.default_value("yaml")))]
     Dump(Many),
-    /// Retry what failed at once, or reconcile an application that has nothing to do.
+    /// Retry failed tasks now, or reconcile an idle application.
     Retry(Retry),
-    /// Go on without some hooks, until --undo.
+    /// Skip some hooks, until --undo.
     Skip(Skip),
-    /// Approve what an application or module waits for, such as the deletion of a PVC. `why` shows it.
+    /// Approve the action that an application or module waits for, such as the deletion of a PVC. `why` shows it.
     Approve(Approve),
 }
 
 /// Which cluster, as whom, and where its operator is.
 #[derive(Debug, Args)]
 pub struct Connection {
-    /// Kubeconfig of the cluster; that of KUBECONFIG or of the user unless given.
+    /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig.
+    /// Kubeconfig context to use.
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub context: Option<String>,
     /// User to impersonate.
     #[arg(long = "as", value_name = "USER", help_heading = "Cluster")]
     pub as_user: Option<String>,
-    /// Group to impersonate; may be given several times.
+    /// Group to impersonate; may be repeated.
     #[arg(long, value_name = "GROUP", requires = "as_user", help_heading = "Cluster")]
     pub as_group: Vec<String>,
-    /// How long the command may take; 0 for no limit.
+    /// Timeout for the command; 0 means no limit.
     #[arg(long, default_value = "60s", value_name = "DURATION", value_parser = duration, help_heading = "Cluster")]
     pub request_timeout: Duration,
-    /// Namespace of the operator. Whoever can write to it is trusted with your token.
+    /// Namespace of the operator. Anyone who can write to it is trusted with your token.
     #[arg(long, env = "BARBLESS_OPERATOR_NAMESPACE", default_value = Connection::OPERATOR_NAMESPACE, value_name = "NAMESPACE", help_heading = "Cluster")]
     pub operator_namespace: String,
-    /// Dial the leader here, for example through `kubectl port-forward`. Its certificate is still verified.
+    /// Connect to the leader at this address, for example through `kubectl port-forward`. Its certificate is still
+    /// verified.
     #[arg(long, env = "BARBLESS_OPERATOR_ADDRESS", value_name = "HOST:PORT", help_heading = "Cluster")]
     pub operator_address: Option<String>,
-    /// File with a bearer token for the operator, if the credentials of the kubeconfig are those of a proxy.
+    /// File with a bearer token for the operator, if the kubeconfig's credentials are for a proxy.
     #[arg(long, env = "BARBLESS_OPERATOR_TOKEN_FILE", value_name = "FILE", help_heading = "Cluster")]
     pub operator_token_file: Option<String>,
 }
@@ -80,14 +81,13 @@ impl Connection {
 /// How a document is shown.
 #[derive(Debug, Args)]
 pub struct Format {
-    /// How it is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
-    /// Leave the headings of tables out.
+    /// Do not print table headers.
     #[arg(long)]
     pub no_headers: bool,
-    /// Show what is masked otherwise. The operator asks for the verb `reveal` on `applications/inspect` or
-    /// `modules/inspect`.
+    /// Show redacted values. Requires the RBAC verb `reveal` on `applications/inspect` or `modules/inspect`.
     #[arg(long)]
     pub show_secrets: bool,
 }
@@ -98,7 +98,7 @@ pub struct Named {
     /// The application, or module/NAME.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: String,
-    /// Its namespace; that of the context unless given.
+    /// Namespace of the application. Default: the namespace of the current context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// The cluster.
@@ -120,13 +120,13 @@ pub struct One {
 /// A command about one application, those of a namespace, or all.
 #[derive(Debug, Args)]
 pub struct Many {
-    /// One application, module/NAME, or module/ for all modules; all applications of the namespace unless given.
+    /// One application, module/NAME, or module/ for all modules. Default: all applications in the namespace.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
-    /// The namespace; that of the context unless given.
+    /// Namespace. Default: the namespace of the current context.
     #[arg(short, long)]
     pub namespace: Option<String>,
-    /// Applications of all namespaces.
+    /// Applications in all namespaces.
     #[arg(short = 'A', long, conflicts_with = "application")]
     pub all_namespaces: bool,
     /// How it is shown.
@@ -143,7 +143,7 @@ pub struct Get {
     /// Which.
     #[command(flatten)]
     pub many: Many,
-    /// Only those with these labels, such as `team=shop,tier!=test`.
+    /// Label selector, such as `team=shop,tier!=test`.
     #[arg(short = 'l', long, conflicts_with = "application")]
     pub selector: Option<String>,
 }
@@ -163,7 +163,7 @@ pub struct Snapshots {
     /// Of which application.
     #[command(flatten)]
     pub one: One,
-    /// Only those of this hook.
+    /// Only the snapshots of this hook.
     #[arg(long)]
     pub hook: Option<String>,
 }
@@ -174,7 +174,7 @@ pub struct Retry {
     /// Which.
     #[command(flatten)]
     pub named: Named,
-    /// How the result is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
 }
@@ -188,13 +188,13 @@ pub struct Skip {
     /// Names of hooks.
     #[arg(value_name = "HOOK", value_delimiter = ',', required_unless_present_any = ["delete_hooks", "undo"])]
     pub hooks: Vec<String>,
-    /// All delete hooks, those of the chart too.
+    /// Skip all delete hooks, including those of the chart.
     #[arg(long)]
     pub delete_hooks: bool,
-    /// Let these hooks run again; all if none is named.
+    /// Stop skipping these hooks, or all hooks if none is named.
     #[arg(long)]
     pub undo: bool,
-    /// How the result is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
 }
@@ -208,7 +208,7 @@ pub struct Approve {
     /// Approve only the request with this ID, as the status shows it. Default: the request that is pending now.
     #[arg(long)]
     pub id: Option<String>,
-    /// How the result is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
 }

@@ -10,32 +10,32 @@ use super::Output;
 /// `barbless health`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Of an application, its status.health is shown. With --component or an option for health checks, the \
-                  objects of its release are fetched and judged here instead."
+    after_help = "For an application, its status.health is shown. With --component or a health check flag, the objects of its \
+         release are fetched and assessed locally instead."
 )]
 pub struct Health {
     /// Name of the application, or NAMESPACE/NAME.
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     pub application: Option<String>,
-    /// Judge the manifests in this file (YAML or JSON, several documents or a List; `-` for standard input).
+    /// Assess the manifests in this file (YAML or JSON, several documents or a List; `-` for standard input).
     #[arg(short, long, value_name = "FILE")]
     pub file: Vec<PathBuf>,
-    /// Namespace of the application; that of the context unless given.
+    /// Namespace of the application. Default: the namespace of the current context.
     #[arg(short, long, env = "BARBLESS_NAMESPACE")]
     pub namespace: Option<String>,
-    /// Kubeconfig of the cluster; that of KUBECONFIG or of the user unless given.
+    /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig.
+    /// Kubeconfig context to use.
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
-    /// Ask this component too, which exports assess-health; may be given several times.
+    /// Also use this component, which must export assess-health; may be repeated.
     #[arg(long, value_name = "FILE")]
     pub component: Vec<PathBuf>,
-    /// End with exit code 7 if the result is worse than Healthy.
+    /// Exit with code 7 if the result is worse than Healthy.
     #[arg(long)]
     pub check: bool,
-    /// How the result is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
     /// The custom checks.

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-/// How a list is printed.
+/// Output format of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Listing {
-    /// For people.
+    /// Human-readable table.
     Table,
-    /// The same with more columns.
+    /// Table with more columns.
     Wide,
     /// JSON.
     Json,
@@ -20,22 +20,22 @@ pub enum Listing {
 /// Which of the recorded runs.
 #[derive(Debug, Args)]
 pub struct Selection {
-    /// Folder in which `barbless dev --data-dir` keeps its records; without it, the operator of the cluster is asked.
+    /// Folder in which `barbless dev --data-dir` stores its records. Default: query the operator in the cluster.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Only applications of this namespace.
+    /// Only applications in this namespace.
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
     /// Only runs of this hook.
     #[arg(long, value_name = "HOOK")]
     pub hook: Option<String>,
-    /// Only the run of this number.
+    /// Only the run with this ID.
     #[arg(long, value_name = "RUN")]
     pub run: Option<u64>,
-    /// Applications of all namespaces of the cluster, not only of that of the context.
+    /// Applications in all namespaces, not only the namespace of the current context.
     #[arg(short = 'A', long, conflicts_with = "namespace")]
     pub all_namespaces: bool,
-    /// The cluster; one that is named here goes before --data-dir.
+    /// The cluster; takes precedence over --data-dir.
     #[command(flatten)]
     pub connection: super::Connection,
 }
@@ -43,11 +43,11 @@ pub struct Selection {
 /// `barbless runs`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Without a run, the runs that are kept are listed, the oldest first. Reading disturbs no `barbless dev` \
-                        that keeps its records in the same folder."
+    after_help = "Without a run ID, the recorded runs are listed, oldest first. It is safe to read a folder that a running \
+         `barbless dev` uses."
 )]
 pub struct Runs {
-    /// The number of a run, to describe it; or an application, as `NAME` or `NAMESPACE/NAME`, to list its runs.
+    /// A run ID, to describe it; or an application, as `NAME` or `NAMESPACE/NAME`, to list its runs.
     #[arg(value_name = "RUN|APPLICATION")]
     pub what: Option<String>,
     /// Which runs.
@@ -56,13 +56,13 @@ pub struct Runs {
     /// Only runs that failed.
     #[arg(long)]
     pub failed: bool,
-    /// Leave the headings of the table out.
+    /// Do not print table headers.
     #[arg(long)]
     pub no_headers: bool,
-    /// Show the contents of Secrets, and everything else that is masked otherwise.
+    /// Show the contents of Secrets and other redacted values.
     #[arg(long)]
     pub show_secrets: bool,
-    /// How it is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
 }
@@ -74,19 +74,19 @@ pub struct Runs {
                         document."
 )]
 pub struct Logs {
-    /// The number of a run, or an application, as `NAME` or `NAMESPACE/NAME`; everything unless given.
+    /// A run ID, or an application as `NAME` or `NAMESPACE/NAME`. Default: all runs.
     #[arg(value_name = "RUN|APPLICATION")]
     pub what: Option<String>,
     /// Which runs.
     #[command(flatten)]
     pub selection: Selection,
-    /// Only the last lines, so many of them.
+    /// Show only this many of the most recent lines.
     #[arg(long, value_name = "N")]
     pub tail: Option<usize>,
-    /// Show what is masked otherwise.
+    /// Show redacted values.
     #[arg(long)]
     pub show_secrets: bool,
-    /// How it is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
 }
@@ -94,33 +94,33 @@ pub struct Logs {
 /// `barbless replay`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "The hook runs again with everything that went into the recorded run: trigger, attempt, values, \
-                        settings, snapshots, time, seed. Nothing of what it asks for is carried out.\nExit code 0 if \
-                        what came of it is the same, bit for bit, and 3 if not."
+    after_help = "The hook runs again with the inputs of the recorded run: trigger, attempt, values, settings, snapshots, \
+         time, seed. Its operations are not applied.\nExit code 0 if the result is identical, bit for bit, and 3 if \
+         not."
 )]
 pub struct Replay {
-    /// The number of the run, as `barbless runs` shows it.
+    /// The run ID, as shown by `barbless runs`.
     pub run: u64,
-    /// Folder in which `barbless dev --data-dir` keeps its records.
+    /// Folder in which `barbless dev --data-dir` stores its records.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Run this component in place of the recorded one.
+    /// Run this component instead of the recorded one.
     #[arg(long, value_name = "NEW.wasm")]
     pub component: Option<PathBuf>,
-    /// Folder of the package, where the component is looked for if the records do not have it.
+    /// Folder of the package, searched for the component if the records do not contain it.
     #[arg(long, value_name = "DIR")]
     pub package: Option<PathBuf>,
     /// Show differences line by line.
     #[arg(long)]
     pub diff: bool,
-    /// Write a test case for `barbless test` to this file, or add it to the cases that are there: the recorded input,
-    /// with what came of it now. Secrets are written as they are.
+    /// Write a test case for `barbless test` to this file, or append it to the existing cases: the recorded input with
+    /// the replayed result. Secrets are not redacted.
     #[arg(long, value_name = "FILE")]
     pub save_fixture: Option<PathBuf>,
-    /// Show the contents of Secrets, and everything else that is masked otherwise.
+    /// Show the contents of Secrets and other redacted values.
     #[arg(long)]
     pub show_secrets: bool,
-    /// How it is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: super::Output,
 }
@@ -128,8 +128,8 @@ pub struct Replay {
 /// `barbless test`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "The cases are in PACKAGE/tests/*.yaml; docs/authoring/testing.md says how they are written.\nExit code 0 \
-                        if all pass, 7 if one fails, 2 if a file of cases is bad, 5 if there are none."
+    after_help = "The cases are in PACKAGE/tests/*.yaml; docs/authoring/testing.md describes the format.\nExit code 0 if all \
+         pass, 7 if one fails, 2 if a test file is invalid, 5 if there are none."
 )]
 pub struct Test {
     /// Folder of the package.
@@ -140,16 +140,17 @@ pub struct Test {
     /// Run the health_test.yaml files of this folder of health checks, such as a checkout of Argo CD, instead.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["package", "names", "junit", "update", "grants"])]
     pub health: Option<PathBuf>,
-    /// Write a report in JUnit's XML to this file.
+    /// Write a JUnit XML report to this file.
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// Rewrite what cases expect so that they pass.
+    /// Update the expectations of the cases to match the actual results.
     #[arg(long)]
     pub update: bool,
-    /// Grant just this (YAML file: `permissions`, optionally `interfaces`), not all that the package asks for.
+    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
-    /// How the result is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: super::Output,
 }

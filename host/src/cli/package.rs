@@ -20,7 +20,7 @@ pub enum Command {
 pub struct Build {
     /// Folder of the package.
     pub package: PathBuf,
-    /// Folder of the layout; it is created if there is none.
+    /// Folder of the OCI layout; created if missing.
     #[arg(short, long, value_name = "DIR")]
     pub output: PathBuf,
     /// Include the files of a chart that usually hold credentials, such as .env.
@@ -38,7 +38,7 @@ pub struct Push {
     /// Point this release channel to the version; may be repeated.
     #[arg(long, value_name = "NAME")]
     pub channel: Vec<String>,
-    /// Replace a version that the registry has with other content.
+    /// Overwrite a version that already exists in the registry with different content.
     #[arg(long)]
     pub force: bool,
     /// Include the files of a chart that usually hold credentials, such as .env.
@@ -52,9 +52,9 @@ pub struct Push {
 /// `barbless package pull`
 #[derive(Debug, Args)]
 pub struct Pull {
-    /// HOST/PATH/PACKAGE:VERSION, optionally with @DIGEST; or a release channel in place of the version.
+    /// HOST/PATH/PACKAGE:VERSION, optionally with @DIGEST; or a release channel instead of the version.
     pub reference: String,
-    /// Folder of the layout; it is created if there is none.
+    /// Folder of the OCI layout; created if missing.
     #[arg(short, long, value_name = "DIR")]
     pub output: PathBuf,
     /// Write the files of the package into an empty folder instead.
@@ -68,7 +68,7 @@ pub struct Pull {
 /// How a registry is reached.
 #[derive(Debug, Args)]
 pub struct Login {
-    /// Log in as this user; without it, as config.json in $DOCKER_CONFIG or ~/.docker says.
+    /// Registry username. Default: the credentials in config.json in $DOCKER_CONFIG or ~/.docker.
     #[arg(short, long, requires = "password_stdin")]
     pub username: Option<String>,
     /// Read the password from standard input.
@@ -77,7 +77,7 @@ pub struct Login {
     /// Use HTTP without TLS.
     #[arg(long)]
     pub plain_http: bool,
-    /// Trust the certificates of this PEM file too.
+    /// Also trust the CA certificates in this PEM file.
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 }

@@ -120,7 +120,7 @@ pub(crate) async fn records(
 ) -> Result<Vec<Value>, Report> {
     let session = Session::open(&selection.connection).await;
     let session = session.map_err(|report| {
-        report.hint("give a cluster with --kubeconfig, or the records of barbless dev with --data-dir")
+        report.hint("select a cluster with --kubeconfig, or the records of barbless dev with --data-dir")
     })?;
     let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces)?;
     let is_one = options.run.is_some() && !logs;

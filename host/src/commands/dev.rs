@@ -137,9 +137,9 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         Some(listen) => {
             let serving = session.services.metrics.serve(listen).await;
             let (address, serving) = serving.map_err(|error| {
-                Report::of("ListenFailed", &error).hint("give another --metrics-listen address, or port 0")
+                Report::of("ListenFailed", &error).hint("use another --metrics-listen address, or port 0")
             })?;
-            ui.heading(&format!("│  measurements: http://{address}/metrics and /metrics/hooks"));
+            ui.heading(&format!("│  metrics: http://{address}/metrics and /metrics/hooks"));
             Some(serving)
         }
         None => None,
@@ -179,7 +179,7 @@ async fn serve(args: &Dev, kubeconfig: Option<&Path>) -> Result<(DevCluster, Ser
     let server = devcluster
         .serve(args.listen)
         .await
-        .map_err(|error| Report::of("ListenFailed", &error).hint("give another --listen address, or port 0"))?;
+        .map_err(|error| Report::of("ListenFailed", &error).hint("use another --listen address, or port 0"))?;
     if let Some(path) = kubeconfig {
         local_cluster::write_kubeconfig(path, &server.kubeconfig(None))?;
     }
@@ -362,7 +362,7 @@ async fn wait(session: &mut Session, ui: &mut Ui, what: &str, holds: impl Fn(&Ap
 
 /// What a user is told who waited for too long.
 fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Summary) -> Report {
-    let mut message = format!("{what} did not end within {timeout:?}");
+    let mut message = format!("{what} did not finish within {timeout:?}");
     // There need be nothing to say about a state that is fine by itself.
     for part in [&summary.state, &summary.message] {
         if !part.is_empty() {
@@ -371,7 +371,7 @@ fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Su
         }
     }
     Report::new("TimedOut", message)
-        .hint(if summary.tip.is_empty() { "give more time with --timeout".to_owned() } else { summary.tip })
+        .hint(if summary.tip.is_empty() { "increase --timeout".to_owned() } else { summary.tip })
         .exit(Exit::TimedOut)
 }
 

@@ -19,7 +19,7 @@ pub(crate) async fn command(args: &Devcluster) -> Result<Exit, Report> {
         false => devcluster.serve(args.listen()).await,
     };
     let server = serving.map_err(|error| {
-        Report::of("ListenFailed", &error).hint("give another --address or --port; port 0 takes a free one")
+        Report::of("ListenFailed", &error).hint("use another --address or --port; port 0 picks a free port")
     })?;
     if let Some(path) = &args.kubeconfig {
         let token = args.rbac.then(|| devcluster.admin_token());

@@ -93,7 +93,7 @@ fn objects(path: &Path) -> Result<Vec<Value>, Report> {
     }
     if is_blank || objects.iter().any(|it| !it["apiVersion"].is_string() || !it["kind"].is_string()) {
         return Err(files::malformed("BadManifest", path, "expected objects with apiVersion and kind")
-            .hint("give what `kubectl get -o yaml` prints"));
+            .hint("pass the output of `kubectl get -o yaml`"));
     }
     Ok(objects)
 }

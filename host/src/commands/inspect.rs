@@ -152,7 +152,7 @@ fn table(facts: &Facts) -> String {
     line("size", &format!("{} bytes", facts.bytes));
     line("worlds", &facts.worlds.join(", "));
     let interfaces: Vec<&str> = facts.interfaces.iter().map(|interface| interface.as_str()).collect();
-    line("asks for", &interfaces.join(", "));
+    line("requests", &interfaces.join(", "));
     for (index, import) in facts.imports.iter().enumerate() {
         line(if index == 0 { "imports" } else { "" }, import);
     }
@@ -161,7 +161,7 @@ fn table(facts: &Facts) -> String {
     }
     text.push('\n');
     if !facts.declared.is_empty() {
-        text.push_str("written down when it was built, not asked for now:\n");
+        text.push_str("declared at build time (the component was not run):\n");
         for hook in &facts.declared {
             text.push_str(&format!("{hook}\n"));
         }

@@ -45,7 +45,9 @@ pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
 
 async fn publish(args: &Push) -> Result<(), Report> {
     if let Some(channel) = args.channel.iter().find(|it| !scan::is_name(it)) {
-        return Err(usage(&format!("{channel:?} is no name of a channel")).hint("for example stable or early-access"));
+        return Err(
+            usage(&format!("{channel:?} is not a valid channel name")).hint("for example stable or early-access")
+        );
     }
     let registry = connect(&args.registry, &args.login)?;
     let send = async |bundle: Bundle| {

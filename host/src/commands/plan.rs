@@ -92,8 +92,8 @@ impl std::fmt::Debug for PlanRequest {
 pub async fn command(args: &Args) -> Result<Exit, Report> {
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args))).await;
     let document = planned.unwrap_or_else(|_| {
-        let message = format!("the plan was not made within {:?}", args.timeout);
-        Err(Report::new("TimedOut", message).hint("give more time with --timeout").exit(Exit::TimedOut))
+        let message = format!("planning did not finish within {:?}", args.timeout);
+        Err(Report::new("TimedOut", message).hint("increase --timeout").exit(Exit::TimedOut))
     })?;
     let text = match args.output {
         Output::Json => serde_json::to_string_pretty(&document)
@@ -201,7 +201,7 @@ async fn foresee_with(
     if rehearsal.planned.is_none() && rehearsal.runs.is_empty() {
         let mut failure = rehearsal.failure.take();
         failure.iter_mut().filter(|_| !wish.show_secrets).for_each(|failure| redactor.redact_failure(failure));
-        return Err(failure.unwrap_or_else(|| Failure::new("InternalError", "the plan came to nothing")).into());
+        return Err(failure.unwrap_or_else(|| Failure::new("InternalError", "planning produced no result")).into());
     }
     let foreseen = match &rehearsal.planned {
         Some(planned) => {
@@ -272,7 +272,7 @@ impl Writer {
         let reason = match needed {
             Some(reason) => Some(reason.to_string()).filter(|_| applies),
             // The host knows of one more reason than manifests and objects.
-            None => applies.then(|| "the mark of maintenance changes".to_owned()),
+            None => applies.then(|| "the maintenance mode changes".to_owned()),
         };
         let from = last.map(|last| last.revision);
         let to = applies.then(|| from.map_or(1, |from| from.saturating_add(1)));
@@ -427,7 +427,7 @@ impl Writer {
             PredictedResult::Denied(failure) => denied = Some(self.problem(failure)),
             PredictedResult::AfterAnother => {
                 object.change = Change::Unknown;
-                object.notes.push("an operation before it changes the same object".to_owned());
+                object.notes.push("an earlier operation changes the same object".to_owned());
             }
             PredictedResult::Foreseen(foreseen) => match &foreseen.result {
                 OperationResult::Failed { reason, message } => {
@@ -493,13 +493,14 @@ impl Writer {
         };
         let change = match change {
             Change::Create if !applies => {
-                notes = vec!["it is gone, and it may be".to_owned()];
+                notes = vec!["it is missing and would not be recreated".to_owned()];
                 shown = false;
                 Change::Left
             }
             Change::Change | Change::Recreate | Change::Conflict | Change::Refused if !applies => {
-                notes =
-                    vec!["somebody changed it; nothing is applied as long as the manifests stay the same".to_owned()];
+                notes = vec![
+                    "it was modified in the cluster; nothing is applied while the manifests stay the same".to_owned(),
+                ];
                 Change::Left
             }
             change => change,

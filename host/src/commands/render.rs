@@ -55,11 +55,13 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
         crds: args.include_crds,
         only: &args.show_only,
     };
-    let text = rendered.helm_template(&shown).map_err(|message| {
-        Report::new("TemplateNotFound", message)
-            .hint("give the path below the chart, such as templates/web.yaml; templates that write nothing have none")
+    let text =
+        rendered.helm_template(&shown).map_err(|message| {
+            Report::new("TemplateNotFound", message)
+            .hint("use the path relative to the chart, such as templates/web.yaml; templates with no output cannot be \
+                 selected")
             .exit(Exit::NotFound)
-    })?;
+        })?;
     output::print(&text)?;
     Ok(Exit::Ok)
 }
@@ -76,7 +78,7 @@ fn application(args: &Render) -> Result<Option<&str>, Report> {
     id.map(Some).ok_or_else(|| {
         Report::new(
             "BadArguments",
-            "the flags of a cluster go with NAMESPACE/NAME, and with no flag of a local rendering",
+            "cluster flags require NAMESPACE/NAME and cannot be combined with local rendering flags",
         )
         .hint("to see what other settings would do in a cluster, use barbless plan")
         .exit(Exit::Usage)
@@ -108,7 +110,7 @@ fn kind(path: &Path) -> Result<Kind, Report> {
     }
     Err(Report::new("NoPackage", "there is neither package.yaml nor Chart.yaml")
         .at(path.display().to_string())
-        .hint("give the folder of a package or of a Helm chart, or a packed chart (.tgz)")
+        .hint("pass the folder of a package or of a Helm chart, or a packed chart (.tgz)")
         .exit(Exit::NotFound))
 }
 
@@ -117,7 +119,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     let package = Package::load(source).map_err(|problems| Report::from(report::failure_of(&problems)))?;
     let mut given = given::settings(args)?;
     let id = local_package::identity_of(&package.manifest, Some(&args.namespace), args.name.as_deref())
-        .map_err(|report| report.hint("give another --name or --namespace"))?;
+        .map_err(|report| report.hint("use another --name or --namespace"))?;
     let name = id.name().to_owned();
     for ignored in ignored::conditions(&package) {
         tracing::warn!("{}", ignored.message);
@@ -165,7 +167,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
 fn chart(args: &Render) -> Result<template::Rendered, Report> {
     let name = args.name.clone().unwrap_or_else(|| RELEASE.to_owned());
     if !template::is_release_name(&name) {
-        return Err(Report::new("BadName", format!("'{name}' is no name of a release"))
+        return Err(Report::new("BadName", format!("'{name}' is not a valid release name"))
             .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last")
             .exit(Exit::Usage));
     }
@@ -230,7 +232,8 @@ fn clock() -> Result<i64, Report> {
 
 fn fresh() -> Result<([u8; 32], i64), Report> {
     let mut seed = [0; 32];
-    getrandom::fill(&mut seed)
-        .map_err(|error| Report::new("NoRandomness", format!("the system gives no randomness: {error}")))?;
+    getrandom::fill(&mut seed).map_err(|error| {
+        Report::new("NoRandomness", format!("the system's random number generator failed: {error}"))
+    })?;
     Ok((seed, i64::try_from(reconciler::now().0).unwrap_or(i64::MAX)))
 }

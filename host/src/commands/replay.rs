@@ -60,7 +60,7 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
         return match args.save_fixture {
             Some(_) => Ok(Exit::Ok),
             None => Err(Report::new("NothingToCompare", format!("run {} {why}", record.id))
-                .hint("replay another run of the hook, or make a test case of what it does: --save-fixture FILE")),
+                .hint("replay another run of the hook, or save it as a test case: --save-fixture FILE")),
         };
     }
     let component = component_digest(&bytes);
@@ -95,8 +95,8 @@ fn tell(text: &str) {
 /// Why a run has nothing that a replay could be compared with.
 fn nothing_to_compare(end: &RunEnd) -> Option<&'static str> {
     match end {
-        RunEnd::Cancelled { .. } => Some("was stopped before it ended, so nothing came of it"),
-        RunEnd::HostFault { .. } => Some("was never begun, so nothing came of it"),
+        RunEnd::Cancelled { .. } => Some("was stopped before it finished, so it has no result"),
+        RunEnd::HostFault { .. } => Some("never started, so it has no result"),
         _ => None,
     }
 }
@@ -104,7 +104,7 @@ fn nothing_to_compare(end: &RunEnd) -> Option<&'static str> {
 fn input(archive: &Archive, record: &RunRecord) -> Result<Arc<RunInput>, Report> {
     let input = archive.input(record).map_err(|error| runs::report(&error))?;
     input.map(Arc::new).ok_or_else(|| {
-        Report::new("InputNotKept", format!("what went into run {} is not kept", record.id))
+        Report::new("InputNotKept", format!("the inputs of run {} are not kept", record.id))
             .hint(format!(
                 "inputs of more than {} MiB are not kept, and those of the oldest runs make room for newer ones: barbless \
                  runs -o wide says which runs can be replayed; a filter on the bindings makes snapshots smaller",
@@ -133,7 +133,7 @@ fn component(args: &Replay, archive: &Archive, record: &RunRecord) -> Result<(Ve
     }
     let hint = match &args.package {
         Some(_) => "the components of the package have changed since; compare with one of them: --component NEW.wasm",
-        None => "give the folder of the package with --package, or another component with --component",
+        None => "pass the package folder with --package, or another component with --component",
     };
     Err(Report::new("ComponentNotKept", format!("the component {} is not kept", record.component))
         .hint(hint)
@@ -200,10 +200,10 @@ async fn changed_bindings(sandbox: &Sandbox, archive: &Archive, record: &RunReco
         match old.iter().find(|old| old.name == *name) {
             None => Some(format!("binding '{name}' is new: there was no snapshot of it, and the replay has none")),
             Some(old) if old.filter != new.filter => {
-                Some(format!("binding '{name}' has another filter: its snapshot is that of the old one"))
+                Some(format!("binding '{name}' has a different filter: the replay uses the recorded snapshot"))
             }
             Some(old) if *old != new => {
-                Some(format!("binding '{name}' has changed: its snapshot is that of the old one"))
+                Some(format!("binding '{name}' has changed: the replay uses the recorded snapshot"))
             }
             Some(_) => None,
         }

@@ -34,7 +34,7 @@ impl Wanted<'_> {
         }
         let names: BTreeSet<&str> = records.iter().map(|record| record.application.as_str()).collect();
         let hint = match names.is_empty() {
-            true => "no run is kept yet".to_owned(),
+            true => "no runs are recorded yet".to_owned(),
             false => format!("there are runs of {}", some_of(names)),
         };
         Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'"))
@@ -70,12 +70,12 @@ pub(crate) fn open(data_dir: &Path) -> Result<Archive, Report> {
 pub(crate) fn report(error: &RunsError) -> Report {
     match error {
         RunsError::Missing { .. } => Report::of("RunsNotFound", error)
-            .hint("give the folder that barbless dev keeps its records in: barbless dev PACKAGE --data-dir DIR")
+            .hint("pass the folder in which barbless dev stores its records: barbless dev PACKAGE --data-dir DIR")
             .exit(Exit::NotFound),
         RunsError::Damaged { .. } => Report::of("RunsDamaged", error)
-            .hint("barbless dev puts a damaged file aside and begins a new one; copies of it may still be read"),
+            .hint("barbless dev moves a corrupt file aside and starts a new one; copies of it may still be read"),
         RunsError::Open { .. } => Report::of("DataDirUnusable", error)
-            .hint("may this user read the folder, and is no other program than barbless using the file?"),
+            .hint("check that this user can read the folder, and that no other program is using the file"),
         _ => Report::of("DataDirUnusable", error),
     }
 }
@@ -87,8 +87,8 @@ pub(crate) fn report(error: &RunsError) -> Report {
 pub(crate) fn find(archive: &Archive, run: u64) -> Result<RunRecord, Report> {
     let records = archive.records().map_err(|error| report(&error))?;
     let range = match (records.first(), records.last()) {
-        (Some(first), Some(last)) => format!("the records that are kept are those of runs {} to {}", first.id, last.id),
-        _ => "no run is kept yet".to_owned(),
+        (Some(first), Some(last)) => format!("records exist for runs {} to {}", first.id, last.id),
+        _ => "no runs are recorded yet".to_owned(),
     };
     records.into_iter().find(|record| record.id == run).ok_or_else(|| {
         Report::new("RunNotFound", format!("there is no record of run {run}"))
@@ -241,7 +241,7 @@ fn description(run: &Value) -> String {
     line("component", &field("component"));
     let replay = match run["replayable"].as_bool() {
         Some(true) => " (kept: barbless replay can run it again)",
-        Some(false) => " (not kept: too large, or made room)",
+        Some(false) => " (not kept: too large, or evicted)",
         None => "",
     };
     line("input", &format!("{}{replay}", field("inputDigest")));

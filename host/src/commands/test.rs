@@ -80,10 +80,11 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
     if count == 0 {
         let folder = args.package.join(TESTS_FOLDER).display().to_string();
         let (message, hint) = match files.iter().any(|file| !file.cases.is_empty()) {
-            true => ("no case has such a name", "names are compared with those of the cases: a part of one is enough"),
-            false => {
-                ("there are no test cases", "write some, or make one of a run: barbless replay RUN --save-fixture FILE")
-            }
+            true => ("no case matches that name", "a name matches any case whose name contains it"),
+            false => (
+                "there are no test cases",
+                "write some, or create one from a run: barbless replay RUN --save-fixture FILE",
+            ),
         };
         return Err(Report::new("NoTests", message).at(folder).hint(hint).exit(Exit::NotFound));
     }

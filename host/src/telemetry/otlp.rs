@@ -67,7 +67,7 @@ impl SpanExporter for Logged {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let result = self.exporter.export(batch).await;
         if let (Err(error), false) = (&result, self.failing.swap(result.is_err(), Ordering::Relaxed)) {
-            tracing::warn!(%error, "spans are lost until the collector takes them again");
+            tracing::warn!(%error, "spans are lost until the collector accepts them again");
         }
         result
     }

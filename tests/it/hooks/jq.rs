@@ -256,7 +256,10 @@ async fn a_plan_names_the_object_that_the_filter_cannot_take() {
         "the filter failed for default/bad: the jq program failed: string (\"no number\") cannot be parsed as a number";
     let expected = expected.replace("default", world.namespace());
     assert!(report.message.contains(&expected), "{report:?}");
-    assert!(report.hint.as_ref().is_some_and(|hint| hint.contains("let the filter take this object")), "{report:?}");
+    assert!(
+        report.hint.as_ref().is_some_and(|hint| hint.contains("fix the filter to handle this object")),
+        "{report:?}"
+    );
 }
 
 /// The programs of the component, made wrong without building another one.

@@ -94,7 +94,7 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
             ("dev.yaml", &object("ModuleConfig", "{version: 1, enabled: false}")),
         ],
         1,
-        "v2.yaml:2: the program must give exactly one object",
+        "v2.yaml:2: the program must output exactly one object",
     );
     once(
         &[

@@ -249,10 +249,7 @@ async fn b74_a_module_without_its_grant_says_so_in_conditions_events_and_metrics
     let operator = site.operator(&[]).await;
     assert!(site.has("cni", "Stalled", "True/LoadFromFilesystemFailed").await.contains("NotGranted"));
     site.stage.ready("shop").await;
-    site.until(crd::gvk("Module"), "", "api", |it| {
-        it["status"]["summary"]["message"] == "held up by the failure of module/cni"
-    })
-    .await;
+    site.until(crd::gvk("Module"), "", "api", |it| it["status"]["summary"]["message"] == "blocked by module/cni").await;
     let metrics = operator.shared.services.metrics.host_text().unwrap();
     for line in [
         r#"barbless_queue_length{queue="main"} 2"#,

@@ -99,9 +99,9 @@ fn a_module_that_waits_says_for_whom() {
     };
     rig.member("global").hooks = vec![hook("h", &[Stage::BeforeAll])];
     (rig.member("global").fails, rig.member("a").fails) = (Some("load"), Some("apply"));
-    assert_eq!(says(&mut rig, "c"), "held up by the failure of module/global");
+    assert_eq!(says(&mut rig, "c"), "blocked by module/global");
     rig.member("global").fails = None;
-    assert_eq!(says(&mut rig, "c"), "held up by the failure of module/a");
+    assert_eq!(says(&mut rig, "c"), "blocked by module/a");
     assert!(says(&mut rig, "d").ends_with("the platform has no module 'typo'"));
     rig.member("a").fails = None;
     assert_eq!(says(&mut rig, "c"), "");
@@ -110,6 +110,6 @@ fn a_module_that_waits_says_for_whom() {
     rig.wish("c", |it| it.enabled = Some(true));
     assert_eq!(
         says(&mut rig, "c"),
-        "it was disabled, and the next converge evaluates it again; held up by the failure of module/global"
+        "it was disabled, and the next converge evaluates it again; blocked by module/global"
     );
 }

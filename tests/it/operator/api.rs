@@ -26,7 +26,7 @@ async fn what_an_operator_cannot_work_with_is_told_with_what_to_do() {
     let bad = format!("--config={}", stage.path("bad.yaml").display());
     for (flag, code, told) in [
         (bad.as_str(), 2, "bad.yaml:3:"),
-        ("--packages=/no/such/folder", 5, "help: give --packages"),
+        ("--packages=/no/such/folder", 5, "help: pass a folder of packages to --packages"),
         ("--kubeconfig=/no/such/file", 5, "error[BadKubeconfig]"),
         ("--lease-duration=0s", 2, "from 1s"),
         ("--namespace=no-such-namespace", 1, "--namespace must exist"),

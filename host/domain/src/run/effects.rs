@@ -48,16 +48,16 @@ impl RunEnd {
             // The engine tells no more than that. In safe Rust nothing else gets beyond the memory: the stack comes first in
             // it, and grows towards its beginning. What ends the stack of calls has a reason of its own.
             Self::Trap { message, panic: None, .. } if message.contains("out of bounds memory access") => {
-                "probably the stack in the memory of the component is used up: by recursion that does not end, or by large values \
-             on the stack; the log lines before the trap are in the run record"
+                "the component probably overflowed its stack, through unbounded recursion or large values on the \
+                 stack; the log lines before the trap are in the run record"
             }
             Self::Trap { .. } => "the log lines before the trap are in the run record",
             Self::TimedOut { .. } | Self::OutOfMemory { .. } => {
                 "reduce the work or data of one run, for example with a filter on its bindings"
             }
             Self::TooManyCalls { .. } => {
-                "let the hook do less at once; whole snapshots and documents take one call where single objects and values \
-             take many"
+                "make fewer host calls: a whole snapshot or document takes one call, while single objects and values \
+                 take one each"
             }
             Self::Ok
             | Self::Denied { .. }
@@ -137,7 +137,7 @@ mod tests {
         let hint = |end: &RunEnd| end.hint().unwrap_or_default();
         assert!(hint(&trap("wasm trap: out of bounds memory access")).contains("stack"));
         assert!(!hint(&trap("wasm trap: wasm `unreachable` instruction executed")).contains("stack"));
-        assert!(hint(&RunEnd::TooManyCalls { limit: 3 }).contains("at once"));
+        assert!(hint(&RunEnd::TooManyCalls { limit: 3 }).contains("fewer host calls"));
         assert_eq!(RunEnd::Ok.hint(), None);
     }
 }

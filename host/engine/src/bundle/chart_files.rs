@@ -94,16 +94,18 @@ pub fn walk(
             }
             let real = path.canonicalize().map_err(unreadable(&path))?;
             if !real.starts_with(&real_root) {
-                return Err(Report::new("ChartLink", "the link leads out of the chart")
+                return Err(Report::new("ChartLink", "the symlink points outside the chart")
                     .at(place)
-                    .hint("replace the link by what it leads to, or name it in .helmignore"));
+                    .hint("replace the symlink with its target, or list it in .helmignore"));
             }
             let facts = fs::metadata(&real).map_err(unreadable(&path))?;
             if facts.is_dir() {
                 if depth >= DEPTH {
-                    return Err(
-                        Report::new("ChartTooDeep", format!("more than {DEPTH} folders below each other")).at(place)
-                    );
+                    return Err(Report::new(
+                        "ChartTooDeep",
+                        format!("folders are nested more than {DEPTH} levels deep"),
+                    )
+                    .at(place));
                 }
                 open.push((path, format!("{inner}/"), depth + 1));
             } else if facts.is_file() {

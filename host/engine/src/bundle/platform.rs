@@ -67,7 +67,7 @@ pub fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
     let modules = dir.join(MODULES);
     let place = modules.display().to_string();
     let none = |why: String| {
-        let hint = "give the folder that holds modules/NAME/; if it is a mount, check the volume";
+        let hint = "pass the folder that holds modules/NAME/; if it is a mount, check the volume";
         Report::new("NoModules", why).at(&place).hint(hint).exit(Exit::NotFound)
     };
     let mut found = Vec::new();
@@ -110,7 +110,7 @@ pub fn read_package(folder: &Path) -> Result<PackageSource, Report> {
     if is_platform(folder) {
         return Err(Report::new("NoPackage", "this is a platform, and the command takes one package")
             .at(folder.display().to_string())
-            .hint("give its global-hooks/ or a folder of its modules/; barbless dev runs all of it")
+            .hint("pass its global-hooks/ or a folder of its modules/; barbless dev runs all of it")
             .exit(Exit::Usage));
     }
     match around(folder) {

@@ -149,7 +149,7 @@ impl Assessor {
             ended.unwrap_or_else(|_| {
                 tracing::warn!(
                     check = check.origin,
-                    "a health check runs past its deadline; it is disabled until it ends"
+                    "a health check exceeded its deadline; it is disabled until it returns"
                 );
                 inner.overrunning().push((check, thread.abort_handle()));
                 Ok(failed(ScriptError::Deadline))

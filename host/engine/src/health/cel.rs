@@ -22,7 +22,7 @@ impl Program for Check {
 
 fn health(result: Value) -> Result<Option<Health>, String> {
     let result = if result.is_string() { serde_json::json!({"status": result}) } else { result };
-    serde_json::from_value(result).map_err(|error| format!("the expression gives no health status: {error}"))
+    serde_json::from_value(result).map_err(|error| format!("the expression returned no health status: {error}"))
 }
 
 #[cfg(test)]
@@ -39,7 +39,7 @@ mod tests {
             ("{'status': 'Suspended', 'message': self.conditions[0].message}", "Suspended: up"),
             ("null // it's nothing", "none"),
             ("[1].map(lists, lists.range(2000000000))", "Unknown: the expression would take too many"),
-            ("'Fine'", "Unknown: the expression gives no health status"),
+            ("'Fine'", "Unknown: the expression returned no health status"),
             ("true", "Unknown: the result is not"),
             ("self.status.phase", "Unknown: no such key 'status'"),
             ("self.many.map(a, self.many.map(b, self.many.map(c, a)))", "Unknown: the expression would take too many"),

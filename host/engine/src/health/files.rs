@@ -78,7 +78,7 @@ fn add_subfolders(prefix: &str, folder: &Path, found: &mut Vec<(String, PathBuf)
 fn no_checks(folder: &Path, why: &str) -> Report {
     Report::new("NoHealthChecks", why)
         .at(folder.display().to_string())
-        .hint("give the folder that has <group>/<Kind>/health.lua")
+        .hint("pass the folder that contains <group>/<Kind>/health.lua")
         .exit(Exit::NotFound)
 }
 

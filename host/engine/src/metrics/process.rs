@@ -69,16 +69,12 @@ impl Default for Process {
         let mut registry = locked(&all.registry);
         registry.register_collector(Box::new(Usage { started: jiff::Timestamp::now().as_duration().as_secs_f64() }));
         registry.register("rest_client_requests", "Requests to the API server", all.requests.clone());
-        let help = "Time until the API server begins to answer";
+        let help = "Time until the API server starts to respond";
         registry.register("rest_client_request_duration_seconds", help, all.request_seconds.clone());
-        let help = "Duration of health checks by their result, waiting included";
+        let help = "Duration of health checks by result, including wait time";
         registry.register("barbless_health_check_duration_seconds", help, all.health_seconds.clone());
-        registry.register(
-            "barbless_module_tasks",
-            "Attempts at tasks of the queues of modules",
-            all.module_tasks.clone(),
-        );
-        let help = "Requests to the webhooks of modules by their result, waiting included";
+        registry.register("barbless_module_tasks", "Task attempts in the module queues", all.module_tasks.clone());
+        let help = "Requests to module webhooks by result, including wait time";
         registry.register("barbless_webhook_request_duration_seconds", help, all.webhook_seconds.clone());
         let controller = registry
             .sub_registry_with_prefix("controller_runtime")
@@ -86,7 +82,7 @@ impl Default for Process {
         controller.register("reconcile", "Reconciliations by result", all.reconciliations.clone());
         controller.register("reconcile_errors", "Reconciliations that failed", all.errors.clone());
         controller.register("reconcile_time_seconds", "Duration of reconciliations", all.reconcile_seconds.clone());
-        controller.register("active_workers", "Reconciliations under way", all.active.clone());
+        controller.register("active_workers", "Reconciliations in progress", all.active.clone());
         drop(registry);
         let version = &[("version", env!("CARGO_PKG_VERSION"))];
         all.gauge("barbless_build_info", "Version of the program", version, || Some(1.0));
@@ -232,7 +228,7 @@ impl Collector for Usage {
         let bytes = |key| number(&status, key).map(|kib| kib * 1024.0);
         let open = std::fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as f64);
         for (name, help, value) in [
-            ("process_start_time_seconds", "Start of the process since the epoch", Some(self.started)),
+            ("process_start_time_seconds", "Start time of the process since the Unix epoch", Some(self.started)),
             ("process_resident_memory_bytes", "Resident memory", bytes("VmRSS:")),
             ("process_virtual_memory_bytes", "Address space, mostly reserved for guests and unused", bytes("VmSize:")),
             ("process_threads", "Threads", number(&status, "Threads:")),

@@ -14,16 +14,15 @@ use prometheus_client::metrics::MetricType;
 type Gauge = (&'static str, &'static str);
 type Series = (Vec<(&'static str, String)>, f64);
 
-const INFO: Gauge = ("barbless_application_info", "Applications by version of the package in force and state");
-const CONDITION: Gauge = ("barbless_application_condition", "Conditions of applications, each with its present status");
+const INFO: Gauge = ("barbless_application_info", "Applications by active package version and state");
+const CONDITION: Gauge = ("barbless_application_condition", "Application conditions, each with its current status");
 const HEALTH: Gauge = ("barbless_application_health", "Applications by health status");
 const RESOURCES: Gauge = ("barbless_application_resources", "Resources of an application by health status");
 /// Deckhouse's name and labels, so that its alert works unchanged.
 const MAINTENANCE: Gauge = ("deckhouse_application_maintenance", "Applications in maintenance mode");
 const LENGTH: Gauge =
-    ("barbless_queue_length", "Tasks that wait or are under way in a lifecycle queue or a hook queue");
-const FAILURES: Gauge =
-    ("barbless_queue_failures", "Failures in a row of the task of a queue that has failed most often");
+    ("barbless_queue_length", "Tasks that are waiting or running in a lifecycle queue or a hook queue");
+const FAILURES: Gauge = ("barbless_queue_failures", "Highest number of consecutive failures of any task in the queue");
 const PAUSED: Gauge = ("barbless_marketplace_paused", "1 while applications wait for modules");
 
 /// The series of all applications; those of one gauge have to be written together.

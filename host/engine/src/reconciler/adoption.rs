@@ -108,7 +108,7 @@ fn obstacle(object: &Foreseen) -> Option<(String, String)> {
             return Some((fields.join(", "), hint));
         }
         Outlook::Refused { reason, message } => match reason.as_str() {
-            "ObjectNotOwned" => (message.clone(), "delete the object, or leave it out of the release"),
+            "ObjectNotOwned" => (message.clone(), "delete the object, or remove it from the release"),
             "UnsafeDefinition" => (message.clone(), "use a chart whose CRD has all installed versions"),
             // A new object may depend on another new one, which a dry run does not create.
             _ if object.before.is_none() => return None,

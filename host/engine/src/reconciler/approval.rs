@@ -169,7 +169,7 @@ pub async fn check(context: &Context, plan: &Plan, also: &[&ObjectRef]) -> Resul
     };
     let request = DeletionRequest::new(operation, approval.generation.load(Relaxed), objects);
     if matches!(approval.policy, Policy::Warn) {
-        let text = format!("warning: {}; an operator waits for `barbless approve` first", request.describe());
+        let text = format!("warning: {}; the operator would wait for `barbless approve` first", request.describe());
         context.notice(Notice::Progress { text });
         return Ok(());
     }

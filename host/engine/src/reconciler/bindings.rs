@@ -126,10 +126,10 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
 /// The failure of a binding whose snapshot is not there.
 pub(super) fn not_synchronised(binding: &str, trouble: &Trouble) -> Failure {
     let (why, hint) = match trouble {
-        Trouble::Silence => ("the API server has not answered", WATCH_HINT),
+        Trouble::Silence => ("the API server has not responded", WATCH_HINT),
         Trouble::Watch(why) => (why.as_str(), WATCH_HINT),
         Trouble::Filter(why) => {
-            (why.as_str(), "let the filter take this object, too, or let the binding select other objects only")
+            (why.as_str(), "fix the filter to handle this object, or narrow the binding's selectors to exclude it")
         }
     };
     Failure::new(NOT_SYNCHRONISED, format!("binding '{binding}' is not synchronised: {why}")).hint(hint)
@@ -261,7 +261,7 @@ impl Watched {
                 self.problem.send_replace(Trouble::Watch(problem.clone()));
                 if interruption.failed() {
                     interruption.told = true;
-                    self.tell_state(Some(format!("no news for {} seconds: {problem}", WATCH_INTERRUPTED.as_secs())))
+                    self.tell_state(Some(format!("no updates for {} seconds: {problem}", WATCH_INTERRUPTED.as_secs())))
                         .await;
                 }
                 continue;

@@ -15,7 +15,7 @@ use crate::progress::Notice;
 pub(super) async fn verify(context: &Arc<Context>, hooks: &mut BTreeMap<HookEvent, Vec<HelmHook>>) -> Vec<Value> {
     let id = &context.instance.id;
     let warn = |why: &dyn std::fmt::Display| {
-        context.notice(Notice::Progress { text: format!("warning: a Helm hook is left out: {why}") });
+        context.notice(Notice::Progress { text: format!("warning: a Helm hook is skipped: {why}") });
     };
     if id.is_module() {
         let grant = context.instance.current().map_or_else(|_| Grant::none(), |package| package.grant.clone());

@@ -116,7 +116,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desir
             Effect::CheckRequirements { .. } => match package::check_requirements(&context).0 {
                 unmet if unmet.is_empty() => Answer::Requirements(unmet),
                 unmet => {
-                    let hint = "install what is asked for, or take another version of the package";
+                    let hint = "install the required dependencies, or use another version of the package";
                     let failure = Failure::new("RequirementsNotMet", unmet.join("\n")).hint(hint);
                     rehearsal.failure = Some(failure);
                     break;

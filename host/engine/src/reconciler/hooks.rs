@@ -141,11 +141,11 @@ impl Refusal {
         match why {
             Interruption::Late => {
                 let message = format!(
-                    "hook '{hook}': what it asked for was not carried out within {} s: {}",
+                    "hook '{hook}': its operations were not applied within {} s: {}",
                     SETTLING.as_secs(),
                     Half(results)
                 );
-                let hint = "does the API server answer? a hook that asks for fewer operations at once needs less time";
+                let hint = "check that the API server responds, or request fewer operations per run";
                 Self::Late(Failure::new("HookNotSettled", message).hint(hint))
             }
             Interruption::Stopped(cause) => Self::Stopped(format!("{cause}: {}", Half(results))),
@@ -286,9 +286,14 @@ fn check_values(context: &Context, hook: &str, changes: &[ValuesChange]) -> Resu
 fn without_values(hook: &str) -> Failure {
     Failure::new(
         "ValuesUnavailable",
-        format!("hook '{hook}' sets values, and there are none: neither spec.settings nor the defaults satisfy the schema"),
+        format!(
+            "hook '{hook}' sets values, and there are none: neither spec.settings nor the defaults satisfy the schema"
+        ),
     )
-    .hint("let the hook set no values, or skip the delete hooks with the annotation packages.deckhouse.io/skip-delete-hooks")
+    .hint(
+        "change the hook to set no values, or skip the delete hooks with the annotation \
+         packages.deckhouse.io/skip-delete-hooks",
+    )
 }
 
 /// Field manager of what the hooks of an application ask for.
@@ -380,7 +385,7 @@ async fn carry_out(
                     Ok(result) => result,
                     Err(_elapsed) => {
                         interruption = Some(why);
-                        let message = "the API server did not answer before this had to end".to_owned();
+                        let message = "the API server did not respond before the deadline".to_owned();
                         OperationResult::Failed { reason: OUTCOME_UNKNOWN.to_owned(), message }
                     }
                 },

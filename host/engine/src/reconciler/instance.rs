@@ -314,7 +314,7 @@ impl Instance {
     /// # Errors
     /// If there is none: the domain asked for something that needs one, which is a bug of the host.
     pub(super) fn current(&self) -> Result<Arc<LoadedPackage>, Failure> {
-        self.data().current.clone().ok_or_else(|| Failure::new("InternalError", "no package is in force"))
+        self.data().current.clone().ok_or_else(|| Failure::new("InternalError", "no package is active"))
     }
 
     /// What a run of a hook is given: both documents with their digests, and its snapshots.

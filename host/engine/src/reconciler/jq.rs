@@ -172,7 +172,7 @@ pub(super) async fn evaluate(filter: &JqFilter, turns: &Arc<Semaphore>, object: 
 
 /// The turn of an application. It goes with the work, which goes on when nobody waits for it any more.
 async fn turn(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, JqError> {
-    Arc::clone(turns).acquire_owned().await.map_err(|_| unavailable("the application ends"))
+    Arc::clone(turns).acquire_owned().await.map_err(|_| unavailable("the application is stopping"))
 }
 
 fn unavailable(what: &str) -> JqError {

@@ -120,7 +120,7 @@ impl Lookup for ClusterLookup {
         let answer = self.runtime.block_on(async {
             match tokio::time::timeout(left, self.read(&gvk, namespace, name)).await {
                 Ok(answer) => answer,
-                Err(_) => Err("the API server did not answer while rendering".to_owned()),
+                Err(_) => Err("the API server did not respond while rendering".to_owned()),
             }
         });
         answer.inspect_err(|_| self.has_failed.set(true))

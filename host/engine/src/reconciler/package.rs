@@ -127,7 +127,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
         let decides = component.has(World::CheckEnabled);
         if decides {
             if !id.is_module() || id.is_global() {
-                let failure = Failure::new("WrongExport", "check-enabled is asked of modules only");
+                let failure = Failure::new("WrongExport", "check-enabled is supported only for modules");
                 return Err(at(failure.hint("remove it: applications have requirements, and global hooks always run")));
             }
             enablers.push(Arc::clone(&linked));
@@ -259,8 +259,8 @@ fn tell(context: &Context, unfit: &[Unfit]) {
     for Unfit { hook, problems } in unfit {
         let why: Vec<String> = problems.iter().map(ToString::to_string).collect();
         let why = why.join("; ");
-        tracing::warn!(application = %context.instance.id, hook, why, "what the hook set in the values is dropped");
-        let text = format!("warning: what hook '{hook}' set in the values does not fit any more and is dropped: {why}");
+        tracing::warn!(application = %context.instance.id, hook, why, "values set by the hook are dropped");
+        let text = format!("warning: the values set by hook '{hook}' are no longer valid and are dropped: {why}");
         context.notice(Notice::Progress { text });
     }
 }
@@ -307,8 +307,9 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
     let instance = Arc::new(context.instance.identity(&package.package));
     for LinkedComponent { path, prepared, .. } in package.enablers.iter().map(Arc::as_ref) {
         let reason = prepared.why_disabled(&instance, &values).await.answer.map_err(|error| {
-            Failure::new(error.reason(), format!("{path}: {}", crate::report::chain(&error)))
-                .hint("the module stays as it is until the component answers, or its ModuleConfig disables it")
+            Failure::new(error.reason(), format!("{path}: {}", crate::report::chain(&error))).hint(
+                "the module stays as it is until the component returns a decision, or its ModuleConfig disables it",
+            )
         })?;
         reasons.extend(reason.map(|reason| format!("{path}: {reason}")));
     }
@@ -378,7 +379,7 @@ async fn configure_with(
             }
             Ok(Verdict::Reject { reason }) => {
                 return Err(Failure::new("SettingsRejected", format!("{}: {reason}", checker.path))
-                    .hint("change spec.settings as the message says"));
+                    .hint("fix spec.settings as described in the message"));
             }
             Err(error) => {
                 let message = format!("{}: checking the settings: {}", checker.path, crate::report::chain(&error));

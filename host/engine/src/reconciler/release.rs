@@ -212,7 +212,7 @@ async fn keep_state(context: &Context, last: &mut Record, identity: Option<&Rele
     if let Err(error) = result {
         // It is tried again with the next rendering.
         let error = error.chain();
-        tracing::warn!(application = %context.instance.id, error, "what hooks set is not written to the release record");
+        tracing::warn!(application = %context.instance.id, error, "values set by hooks are not written to the release record");
     }
 }
 

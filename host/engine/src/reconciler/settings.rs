@@ -23,7 +23,7 @@ pub async fn latest(
     for step in package.conversions.steps_from(version)? {
         let failed = |why: &str| {
             Failure::new("SettingsConversionFailed", format!("{}: {why}", step.place))
-                .hint(format!("mend the conversion, or write the settings as version {latest} has them"))
+                .hint(format!("fix the conversion, or update the settings to version {latest}"))
         };
         let refused = |error: JqError| {
             let retry_after_ms = matches!(error, JqError::Unavailable { .. }).then_some(jq::RETRY_MS);
@@ -35,7 +35,7 @@ pub async fn latest(
         let filter = jq::compiled(sandbox, &turns, &step.program).await.map_err(refused)?;
         settings = match jq::evaluate(&filter, &turns, &settings).await.map_err(refused)?.as_mut_slice() {
             [converted @ Value::Object(_)] => converted.take(),
-            _ => return Err(failed("the program must give exactly one object")),
+            _ => return Err(failed("the program must output exactly one object")),
         };
     }
     Ok((latest, settings))

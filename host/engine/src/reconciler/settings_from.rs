@@ -50,7 +50,7 @@ async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Re
     let transient =
         |why: &str| Failure { retry_after_ms: Some(RETRY.as_secs() * 1000), ..source.failure(UNREADABLE, why) };
     let answer = tokio::time::timeout(READ_TIMEOUT, cluster.get(&source.object(namespace))).await;
-    answer.map_err(|_| transient("the API server did not answer"))?.map_err(|error| match error.code() {
+    answer.map_err(|_| transient("the API server did not respond"))?.map_err(|error| match error.code() {
         Some(403) => source.failure(UNREADABLE, &error.chain()).hint("allow that user to get, list and watch it"),
         _ => transient(&error.chain()),
     })

@@ -37,7 +37,7 @@ pub(super) async fn uninstall(context: &Arc<Context>, token: &CancellationToken)
     health::stop(context);
     match delete_outside(context, token).await {
         Err(failure) if failure.reason == FORBIDDEN => {
-            warn(context, "objects outside of it are left", &failure).await;
+            warn(context, "objects outside of it are not deleted", &failure).await;
             Ok(())
         }
         result => result,
@@ -63,7 +63,7 @@ async fn delete_outside(context: &Arc<Context>, token: &CancellationToken) -> Re
         (None, Some(last)) => (last.package.0.clone(), last.defined()),
         (None, None) => {
             let failure = Failure::new("NoRelease", "no release record can be read");
-            warn(context, "any objects outside of it are left", &failure).await;
+            warn(context, "any objects outside of it are not deleted", &failure).await;
             return Ok(());
         }
     };

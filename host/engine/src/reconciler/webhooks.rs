@@ -48,7 +48,7 @@ impl Registrar {
     pub async fn resume(&self) -> Result<(), Error> {
         let (found, written) = self.cluster.refresh_webhooks(&self.namespace, self.endpoint().as_ref(), true).await?;
         if let Err(error) = written {
-            tracing::warn!(error = error.chain(), "a webhook is not brought up to date before its module runs");
+            tracing::warn!(error = error.chain(), "cannot update a webhook before its module runs");
         }
         locked(&self.registered).extend(found);
         Ok(())
@@ -154,7 +154,7 @@ async fn interception(
             Interception::of(&context.instance.id, &package.grant, kind, &gvk, plural, scope).map_err(denied)
         }
         None => Err(Failure::new("KindNotServed", format!("the cluster has no resource {plural} in group {group:?}"))
-            .hint("put its definition into crds/, or require the module that has it")),
+            .hint("add its CRD to crds/, or require the module that provides it")),
     })
 }
 

@@ -91,7 +91,7 @@ impl Archive {
             };
             snapshots.insert(binding.clone(), state);
         }
-        let seed = outline.seed().ok_or_else(|| self.damaged("the seed is none"))?;
+        let seed = outline.seed().ok_or_else(|| self.damaged("the seed is invalid"))?;
         Ok(Some(RunInput {
             hook: record.hook.clone(),
             trigger: record.trigger.clone(),
@@ -134,7 +134,7 @@ impl Archive {
     }
 
     fn damaged(&self, what: &str) -> RunsError {
-        RunsError::Damaged { path: self.place.clone(), why: format!("an input is not what it was: {what}") }
+        RunsError::Damaged { path: self.place.clone(), why: format!("an input is corrupt: {what}") }
     }
 }
 

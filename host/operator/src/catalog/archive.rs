@@ -97,11 +97,13 @@ impl Tree {
             allowance.set(HEADER_BYTES);
             self.entries += 1;
             let objection = match header.entry_type() {
-                _ if self.entries > ENTRIES => Some(("TooManyFiles", format!("is one more than {ENTRIES} entries"))),
+                _ if self.entries > ENTRIES => {
+                    Some(("TooManyFiles", format!("exceeds the limit of {ENTRIES} entries")))
+                }
                 EntryType::Directory | EntryType::XGlobalHeader => continue,
                 EntryType::Symlink | EntryType::Link => Some(("PackageLink", "is a link".to_owned())),
                 kind if kind != EntryType::Regular || is_sparse => {
-                    Some(("PackageOddFile", "is no plain file".to_owned()))
+                    Some(("PackageOddFile", "is not a regular file".to_owned()))
                 }
                 _ if header.mode().map_err(broken)? & 0o6000 != 0 => {
                     Some(("PackageOddFile", "is setuid or setgid".to_owned()))
@@ -112,7 +114,7 @@ impl Tree {
                 _ if size > self.bytes_left => {
                     Some(("BundleTooLarge", format!("takes the package past {PACKAGE_BYTES} bytes")))
                 }
-                _ if !seen.insert(path.clone()) => Some(("DuplicateFile", "is there twice".to_owned())),
+                _ if !seen.insert(path.clone()) => Some(("DuplicateFile", "appears twice".to_owned())),
                 _ => None,
             };
             if let Some((reason, why)) = objection {
@@ -139,7 +141,7 @@ fn path_of(bytes: &[u8]) -> Result<String, Failure> {
     {
         Err(refuse("BadPath", path, "is not a plain relative path"))
     } else if path.matches('/').count() > DEPTH {
-        Err(refuse("PackageTooDeep", path, &format!("is below more than {DEPTH} folders")))
+        Err(refuse("PackageTooDeep", path, &format!("is nested more than {DEPTH} folders deep")))
     } else if path.split('/').any(|it| it.starts_with(".wh.")) {
         Err(refuse("PackageOddFile", path, "is a whiteout"))
     } else {
@@ -147,7 +149,7 @@ fn path_of(bytes: &[u8]) -> Result<String, Failure> {
     }
 }
 
-const HINT: &str = "a bundle has plain files only; `barbless package build` makes one";
+const HINT: &str = "a bundle may contain only regular files; create one with `barbless package build`";
 
 fn refuse(reason: &str, path: &str, why: &str) -> Failure {
     Failure::new(reason, format!("{:?} {why}", path.chars().take(200).collect::<String>())).hint(HINT)

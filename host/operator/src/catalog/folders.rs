@@ -103,7 +103,7 @@ impl Listing {
             Failure::new("PackageNotFound", "no folder of --packages has this package")
                 .hint("check spec.packageName and that the folder has that name, or name a PackageRepository in spec.packageRepositoryName")
         } else {
-            Failure::new("VersionNotFound", format!("the folders of --packages have only {}", others.join(", ")))
+            Failure::new("VersionNotFound", format!("the folders of --packages contain only {}", others.join(", ")))
                 .hint("set spec.packageVersion to one of them")
         };
         failure.message.extend(self.unreadable.iter().take(3).flat_map(|why| ["; skipped ", why]));
@@ -146,7 +146,7 @@ impl Listing {
                 self.versions.entry(id).or_insert_with(|| Place::Folder(folder.to_owned()));
             }
             Ok(id) => {
-                self.unreadable.push(format!("{shown}: the name '{}' is not that of its folder or file", id.package()))
+                self.unreadable.push(format!("{shown}: the name '{}' does not match its folder or file", id.package()))
             }
             Err(why) => self.unreadable.push(why),
         }

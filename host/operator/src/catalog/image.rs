@@ -52,11 +52,11 @@ impl Part<'_> {
                 ("SizeMismatch", format!("{wanted} has {} bytes, not {size}", bytes.len()))
             }
             Self::Blob(wanted, _) | Self::Manifest(wanted) if digest(bytes) != wanted => {
-                ("DigestMismatch", format!("the content of {wanted} has another digest"))
+                ("DigestMismatch", format!("the content of {wanted} does not match its digest"))
             }
             _ => return Ok(()),
         };
-        Err(Failure::new(reason, message).hint("the image is damaged or was tampered with: publish it again"))
+        Err(Failure::new(reason, message).hint("the image is corrupt or was tampered with: publish it again"))
     }
 }
 
@@ -98,7 +98,7 @@ impl Image {
     /// Reads the image of a tag or a digest. Also gives the digest of what was asked for, which may be an index.
     pub async fn read(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Self, String), Failure> {
         let parse = |bytes: &[u8]| {
-            serde_json::from_slice(bytes).map_err(|_| bad("its manifest is neither that of an OCI image nor an index"))
+            serde_json::from_slice(bytes).map_err(|_| bad("its manifest is neither an OCI image manifest nor an index"))
         };
         let mut manifest = verified(store, path, root).await?;
         let root = digest(&manifest);
@@ -109,7 +109,9 @@ impl Image {
                 .ok_or_else(|| bad("its index has no entry for linux/amd64 or for any platform"))?;
             manifest = verified(store, path, Part::Manifest(&entry)).await?;
         }
-        let OciManifest::Image(parsed) = parse(&manifest)? else { return Err(bad("its index leads to another index")) };
+        let OciManifest::Image(parsed) = parse(&manifest)? else {
+            return Err(bad("its index points to another index"));
+        };
         if let Some(layer) = parsed.layers.iter().find(|it| !LAYER_TYPES.contains(&it.media_type.as_str())) {
             return Err(bad(&format!("a layer is of type {:.100}, not tar or tar+gzip", layer.media_type)));
         }
@@ -150,7 +152,8 @@ fn within_bounds(layers: usize, bytes: u64) -> Result<(), Failure> {
 }
 
 fn bad(why: &str) -> Failure {
-    Failure::new("BadImage", format!("the image is no bundle: {why}")).hint("`barbless package build` makes one")
+    Failure::new("BadImage", format!("the image is not a bundle: {why}"))
+        .hint("create one with `barbless package build`")
 }
 
 pub(super) fn descriptor(media_type: &str, bytes: &[u8]) -> serde_json::Value {

@@ -64,7 +64,7 @@ impl Layout {
         let path = self.0.join(INDEX);
         let index: Value = serde_json::from_slice(&read_file(&path, DOCUMENT_BYTES)?).unwrap_or_default();
         index["manifests"].as_array().cloned().ok_or_else(|| {
-            Failure::new("BadLayout", format!("{}: is no OCI index", path.display()))
+            Failure::new("BadLayout", format!("{}: is not an OCI index", path.display()))
                 .hint("build or copy the layout again")
         })
     }

@@ -36,10 +36,11 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     if !force {
         let there = or_none(registry.read(package, Part::Tag(&tag)).await)?;
         if !there.is_empty() && there != image.manifest {
-            return Err(Failure::new("VersionExists", format!("the registry has {package}:{tag} with other content"))
-                .hint(
-                    "raise the version of the package; --force moves the tag, but clusters keep what they have scanned",
-                ));
+            return Err(Failure::new(
+                "VersionExists",
+                format!("the registry already has {package}:{tag} with different content"),
+            )
+            .hint("bump the package version; --force moves the tag, but clusters keep what they have scanned"));
         }
     }
     let version = serde_json::json!({"version": format!("v{}", id.version())});

@@ -76,7 +76,7 @@ impl Resolve for Reach {
             }
             found.retain(|it| reach.allows(it.ip()) || is_proxy(name));
             if found.is_empty() {
-                return Err(format!("{name} is an internal address, to which this registry may not lead").into());
+                return Err(format!("{name} is an internal address, to which this registry may not redirect").into());
             }
             Ok(Box::new(found.into_iter()) as Addrs)
         })

@@ -61,8 +61,8 @@ impl Registry {
         let base = Url::parse(&format!("{scheme}://{host}/"))
             .map_err(|error| Failure::new("BadAddress", format!("{host}: {error}")))?;
         let bad_ca = || {
-            Failure::new("BadCertificate", "the CA of the registry is no certificate in PEM")
-                .hint("give the text from BEGIN CERTIFICATE to END CERTIFICATE, not in base64")
+            Failure::new("BadCertificate", "the registry CA is not a PEM certificate")
+                .hint("use the PEM block from BEGIN CERTIFICATE to END CERTIFICATE, not base64-encoded")
         };
         let roots = reqwest::Certificate::from_pem_bundle(access.ca.as_bytes()).ok();
         let roots = roots.filter(|roots| roots.is_empty() == access.ca.is_empty()).ok_or_else(bad_ca)?;
@@ -102,7 +102,7 @@ impl Registry {
         let mut tags = BTreeSet::new();
         for _ in 0..PAGES {
             let (bytes, next) = self.get(path, &url, DOCUMENT_BYTES).await?;
-            let page: Page = serde_json::from_slice(&bytes).map_err(|_| odd(&url, "the answer is no list of tags"))?;
+            let page: Page = serde_json::from_slice(&bytes).map_err(|_| odd(&url, "the response is not a tag list"))?;
             tags.extend(page.tags.into_iter().flatten().filter(|tag| keep(tag)));
             match next {
                 _ if tags.len() > most => break,
@@ -147,7 +147,7 @@ impl Registry {
             Ok((body(answer, most).await?, next))
         };
         let patience = SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN);
-        let late = |_| Err(unavailable(url, &format!("no complete answer within {patience:?}")));
+        let late = |_| Err(unavailable(url, &format!("no complete response within {patience:?}")));
         tokio::time::timeout(patience, Box::pin(exchange)).await.unwrap_or_else(late)
     }
 
@@ -176,7 +176,7 @@ impl Registry {
             answer.map_err(|it| if it.reason == NOT_FOUND { odd(&realm, "there is no token service") } else { it })?;
         let answer: serde_json::Value = serde_json::from_slice(&answer).unwrap_or_default();
         let token = answer["token"].as_str().or(answer["access_token"].as_str());
-        Ok(Some(Login::Bearer(token.ok_or_else(|| odd(&realm, "the answer has no token"))?.to_owned())))
+        Ok(Some(Login::Bearer(token.ok_or_else(|| odd(&realm, "the response has no token"))?.to_owned())))
     }
 
     /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
@@ -191,7 +191,7 @@ impl Registry {
         let mut url = first.clone();
         for _ in 0..=REDIRECTS {
             if let Some(why) = self.reach.objection(&url) {
-                let message = format!("{} leads to {}: {why}", self.access.host, shown(&url));
+                let message = format!("{} points to {}: {why}", self.access.host, shown(&url));
                 return Err(Failure::new("RedirectRefused", message)
                     .hint("check the storage and token settings of the registry"));
             }
@@ -205,7 +205,8 @@ impl Registry {
             if !answer.status().is_redirection() {
                 return Ok(answer);
             }
-            url = url.join(&text(&answer, header::LOCATION)).map_err(|_| odd(&url, "it redirects to no URL"))?;
+            url =
+                url.join(&text(&answer, header::LOCATION)).map_err(|_| odd(&url, "it redirects to an invalid URL"))?;
         }
         Err(odd(first, "too many redirects"))
     }
@@ -232,7 +233,7 @@ async fn body(mut answer: Response, most: u64) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     while let Some(chunk) = answer.chunk().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))? {
         if (bytes.len() + chunk.len()) as u64 > most {
-            return Err(odd(&url, &format!("the answer has more than {most} bytes")));
+            return Err(odd(&url, &format!("the response exceeds {most} bytes")));
         }
         bytes.extend_from_slice(&chunk);
     }

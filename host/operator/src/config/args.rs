@@ -9,42 +9,43 @@ use clap::Args;
 /// `barbless operator`
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Of several operators with one namespace, the one that holds the Lease `barbless` there works; one that \
-                  loses it ends with exit code 1.\nThe cluster is that of the kubeconfig, or else the one that the Pod runs in."
+    after_help = "Replicas in one namespace elect a leader through the Lease `barbless`. Only the leader reconciles; it exits \
+         with code 1 if it loses the Lease.\nThe cluster comes from the kubeconfig, or else from the in-cluster \
+         configuration."
 )]
 pub struct Operator {
-    /// Kubeconfig of the cluster; that of KUBECONFIG or of the user unless given.
+    /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig.
+    /// Kubeconfig context to use.
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
-    /// The operator's own namespace, which has its Lease; that of the context or the Pod unless given.
+    /// The operator's own namespace, which holds its Lease. Default: the namespace of the context or the Pod.
     #[arg(short, long, env = "POD_NAMESPACE", value_parser = namespace)]
     pub namespace: Option<String>,
-    /// Name of this process in the Lease; made up unless given.
+    /// Leader election identity of this process. Default: generated.
     #[arg(long, env = "POD_NAME", value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub identity: Option<String>,
-    /// Look after the Applications of this namespace only.
+    /// Manage only the Applications in this namespace.
     #[arg(long, env = "BARBLESS_WATCH_NAMESPACE", value_name = "NAMESPACE", value_parser = namespace)]
     pub watch_namespace: Option<String>,
-    /// What the platform has and what is granted (kind OperatorConfiguration); read again when it changes. Without it no
-    /// hook may touch the cluster.
+    /// OperatorConfiguration file with the platform description and the grants; reloaded when it changes. Without it,
+    /// hooks have no access to the cluster.
     #[arg(long, env = "BARBLESS_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// A folder of packages or Helm charts, or one of them, for Applications that name no repository; may be given several times.
+    /// A folder of packages or Helm charts, or one of them, for Applications that name no repository; may be repeated.
     #[arg(long, env = "BARBLESS_PACKAGES", value_name = "DIR")]
     pub packages: Vec<PathBuf>,
     /// A folder with `modules/` and `global-hooks/`: the platform. Releases of modules that it no longer has are removed.
     #[arg(long, env = "BARBLESS_MODULES", value_name = "DIR")]
     pub modules: Option<PathBuf>,
-    /// The namespace of the releases of modules; the operator's own with `-modules` unless given.
+    /// Namespace for module releases. Default: the operator's namespace with the suffix `-modules`.
     #[arg(long, value_name = "NAMESPACE", value_parser = namespace, requires = "modules")]
     pub modules_namespace: Option<String>,
-    /// The bundle whose modules are enabled unless something else is said.
+    /// The bundle whose modules are enabled by default.
     #[arg(long, default_value = "Default", value_name = "NAME", requires = "modules")]
     pub bundle: String,
-    /// The edition of the platform, as manifests of modules name it.
+    /// The edition of the platform, as named in module manifests.
     #[arg(long, value_name = "NAME", requires = "modules")]
     pub edition: Option<String>,
     /// Keep bundles, compiled components and run records in this folder.
@@ -53,34 +54,34 @@ pub struct Operator {
     /// The HTTPS server.
     #[command(flatten)]
     pub https: crate::server::Https,
-    /// Address for /livez, /readyz and /metrics over plain HTTP, such as 0.0.0.0:8080; they are not served unless given.
+    /// Address for /livez, /readyz and /metrics over plain HTTP, such as 0.0.0.0:8080. Default: disabled.
     #[arg(long, value_name = "ADDRESS")]
     pub listen: Option<std::net::SocketAddr>,
-    /// Apply the custom resource definitions at the start.
+    /// Apply the CRDs at startup.
     #[arg(long)]
     pub install_crds: bool,
-    /// How long the others wait for a leader that gives no sign of life.
+    /// Leader election lease duration.
     #[arg(long, default_value = "12s", value_name = "DURATION", value_parser = seconds)]
     pub lease_duration: Duration,
-    /// Wait after the first failure of a task; it doubles with each further one.
+    /// Initial retry delay of a failed task; it doubles with each further failure.
     #[arg(long, default_value = "15s", value_name = "DURATION", value_parser = seconds)]
     pub retry_first: Duration,
-    /// Longest wait before a task of the lifecycle is tried again.
+    /// Maximum retry delay of a lifecycle task.
     #[arg(long, default_value = "2h", value_name = "DURATION", value_parser = seconds)]
     pub retry_max: Duration,
-    /// Longest wait before a hook of a schedule or an event is tried again.
+    /// Maximum retry delay of a hook triggered by a schedule or an event.
     #[arg(long, default_value = "1m", value_name = "DURATION", value_parser = seconds)]
     pub hook_retry_max: Duration,
-    /// Wait after the first failure of a task of a module or a global hook; it doubles with each further one.
+    /// Initial retry delay of a failed module task or global hook; it doubles with each further failure.
     #[arg(long, default_value = "5s", value_name = "DURATION", value_parser = seconds)]
     pub module_retry_first: Duration,
-    /// Longest wait before such a task is tried again.
+    /// Maximum retry delay of a module task or global hook.
     #[arg(long, default_value = "32s", value_name = "DURATION", value_parser = seconds)]
     pub module_retry_max: Duration,
-    /// How often objects that somebody deleted are looked for; up to a quarter is added, by application.
+    /// Interval between checks for deleted objects (drift detection), plus up to 25% jitter per application.
     #[arg(long, default_value = "4m", value_name = "DURATION", value_parser = seconds)]
     pub restoration_interval: Duration,
-    /// Mebibytes of run records that are kept, of all applications together.
+    /// Total size of the run records kept for all applications, in MiB.
     #[arg(long, default_value_t = 16, value_name = "MIB")]
     pub run_records_mib: u16,
     /// Custom health checks.

@@ -50,7 +50,7 @@ impl<'a> Election<'a> {
                     let hint = "the namespace of --namespace must exist, and the operator must be allowed to get, create and update Leases in it";
                     return Err(Report::new("LeaseUnusable", error.chain()).hint(hint));
                 }
-                Err(error) => tracing::warn!(error = error.chain(), "the Lease cannot be had"),
+                Err(error) => tracing::warn!(error = error.chain(), "cannot acquire the Lease"),
             }
             sleep(self.timing.look()).await;
         }
@@ -69,7 +69,7 @@ impl<'a> Election<'a> {
                     Ok(Round::Held) => pause = self.timing.renew(),
                     Ok(Round::Taken) => return,
                     Ok(Round::Open) => {}
-                    Err(error) => tracing::warn!(error = error.chain(), "the Lease is not renewed"),
+                    Err(error) => tracing::warn!(error = error.chain(), "cannot renew the Lease"),
                 }
             }
         };
@@ -80,14 +80,14 @@ impl<'a> Election<'a> {
         };
         Report::new("LeaseLost", why)
             .at(format!("Lease {}/{LEASE}", self.claim.namespace))
-            .hint("start the operator again; if the API server is often slow, give a longer --lease-duration")
+            .hint("restart the operator; if the API server is often slow, increase --lease-duration")
     }
 
     /// Lets the next process lead at once.
     pub(super) async fn resign(&self) {
         let released = timeout(self.timing.may_write(), self.shared.cluster.release_lease(&self.claim)).await;
         if !matches!(released, Ok(Ok(()))) {
-            tracing::warn!("the Lease is not given up; it runs out by itself");
+            tracing::warn!("cannot release the Lease; it will expire");
         }
     }
 

@@ -49,13 +49,13 @@ impl Probes {
         let operator = subject.clone();
         metrics.process().gauge(
             "leader_election_master_status",
-            "1 on the holder of the Lease",
+            "1 if this process holds the Lease",
             &[("name", LEASE)],
             move || Some(operator.get().is_some_and(|it| it.is_leader()).into()),
         );
         let (address, serving) =
             metrics::serve(listen, router(&subject).merge(metrics.router())).await.map_err(|error| {
-                Report::of("ListenFailed", &error).at(listen.to_string()).hint("give another address with --listen")
+                Report::of("ListenFailed", &error).at(listen.to_string()).hint("use another address with --listen")
             })?;
         tracing::info!(%address, "serving probes and metrics");
         Ok(Self { subject, _serving: Some(serving) })

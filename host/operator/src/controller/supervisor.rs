@@ -112,7 +112,7 @@ impl Supervisor {
         let status = barbless_domain::status::refused(generation, why);
         let written =
             self.shared.services.cluster.write_refusal((namespace, name), &status, jiff::Timestamp::now()).await;
-        tracing::warn!(namespace, name, why = why.message, told = written.is_ok(), "an Application is not served");
+        tracing::warn!(namespace, name, why = why.message, told = written.is_ok(), "an Application is not managed");
         written.is_ok()
     }
 
@@ -175,7 +175,7 @@ impl Supervisor {
                 }
                 () = handle.ended() => {
                     if !handle.state().is_finished() {
-                        tracing::error!(application = %known.id, "the loop ended in a panic and starts again: this is a bug of the host");
+                        tracing::error!(application = %known.id, "the reconcile loop panicked and is restarting: this is a bug in Barbless");
                         tokio::time::sleep(PAUSE).await;
                     }
                     return;

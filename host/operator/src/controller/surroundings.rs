@@ -45,7 +45,7 @@ pub(crate) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
     for kind in Vec::from_iter(of_modules.chain(["Application"])) {
         cluster.resolve(&crd::gvk(kind)).await.map_err(|error| match error {
             Error::KindNotServed { .. } => Report::from(error)
-                .hint("run `barbless crds | kubectl apply --server-side -f -`, or give --install-crds")
+                .hint("run `barbless crds | kubectl apply --server-side -f -`, or pass --install-crds")
                 .exit(Exit::NotFound),
             error => error.into(),
         })?;
@@ -87,7 +87,7 @@ pub(super) async fn unlisted_modules(cluster: &Cluster, config: &Config) -> Opti
         Err(error) => {
             tracing::warn!(
                 error = error.chain(),
-                "a module that platform.modules lacks at the start counts as unknown"
+                "modules missing from platform.modules at startup are treated as unknown"
             );
             None
         }
@@ -133,7 +133,7 @@ pub(super) async fn follow_file(shared: Arc<Shared>) {
                 new.track_removed_modules(old);
                 *old = new;
             }),
-            Err(report) => tracing::error!(error = %report, "the configuration stays as it was"),
+            Err(report) => tracing::error!(error = %report, "keeping the previous configuration"),
         }
     }
 }
@@ -156,6 +156,6 @@ pub(super) async fn refresh_version(shared: &Shared, lower: &mut u32) {
                 it.platform.kubernetes_version = now.kubernetes_version;
             }
         }),
-        Err(report) => tracing::warn!(error = %report, "the version of the cluster stays as it was"),
+        Err(report) => tracing::warn!(error = %report, "keeping the previous cluster version"),
     }
 }

@@ -64,13 +64,13 @@ async fn handle(
     let answered = if shared.is_leader() {
         Box::pin(answer(shared, &route, body)).await
     } else if headers.contains_key(FORWARDED) {
-        Err("this replica does not lead".into())
+        Err("this replica is not the leader".into())
     } else {
         Box::pin(webhooks.forward(&endpoint, uri.path(), body)).await.map(|http| ("forwarded", http))
     };
     let (result, http) = answered.unwrap_or_else(|error| {
         let error = barbless_engine::report::chain(&*error);
-        tracing::warn!(module = route.module, webhook = route.name, error, "a webhook cannot answer");
+        tracing::warn!(module = route.module, webhook = route.name, error, "a webhook cannot respond");
         ("unavailable", (StatusCode::SERVICE_UNAVAILABLE, error).into_response())
     });
     shared.services.metrics.process().webhook_called(&route.module, &route.name, result, begun.elapsed());
@@ -119,7 +119,7 @@ impl Webhooks {
     /// The address needs no trust: the certificate is verified.
     async fn find_leader(&self, Endpoint { namespace, bundle, .. }: &Endpoint) -> Result<reqwest::Client, BoxError> {
         let holder = self.shared.cluster.lease_holder(namespace, LEASE).await?;
-        let holder = holder.filter(|it| !it.identity.is_empty()).ok_or("no replica leads")?;
+        let holder = holder.filter(|it| !it.identity.is_empty()).ok_or("there is no leader")?;
         let addresses: Vec<_> = match holder.annotations.get(ADDRESS_ANNOTATION).filter(|it| !it.is_empty()) {
             Some(address) => tokio::net::lookup_host(address).await?.collect(),
             None => {
@@ -127,7 +127,9 @@ impl Webhooks {
                 let pod =
                     ObjectRef { gvk: Gvk::parse("v1", "Pod")?, namespace: namespace.clone(), name: holder.identity };
                 let pod = self.shared.cluster.get(&pod).await?.unwrap_or_default();
-                let ip = pod["status"]["podIP"].as_str().ok_or("the leader is no Pod: give it --advertise-address")?;
+                let ip = pod["status"]["podIP"]
+                    .as_str()
+                    .ok_or("the leader is not a Pod: start it with --advertise-address")?;
                 vec![std::net::SocketAddr::new(ip.parse()?, port)]
             }
         };

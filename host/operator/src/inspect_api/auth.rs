@@ -25,7 +25,7 @@ pub(super) async fn admit(
 ) -> Result<User, Report> {
     let caller = authenticate(cluster, headers, chain).await?.ok_or_else(|| {
         Report::new("Unauthorized", "the request has neither a token nor a client certificate that the cluster accepts")
-            .hint("if the kubeconfig leads through an authenticating proxy, give --operator-token-file")
+            .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
             .exit(Exit::Denied)
     })?;
     let user = impersonate(cluster, caller, headers).await?;
@@ -131,7 +131,7 @@ async fn impersonate(cluster: &Cluster, caller: User, headers: &HeaderMap) -> Re
         _ => require(cluster, &caller, Access { resource: "users", name: &username, ..access }).await?,
     }
     groups.push(if username == "system:anonymous" { "system:unauthenticated" } else { AUTHENTICATED }.to_owned());
-    tracing::info!(caller = caller.username, user = username, "a caller of the inspect API impersonates");
+    tracing::info!(caller = caller.username, user = username, "an inspect API caller is impersonating a user");
     Ok(User { username, groups, ..User::default() })
 }
 
@@ -144,6 +144,6 @@ async fn require(cluster: &Cluster, user: &User, access: Access<'_>) -> Result<(
     let place =
         if namespace.is_empty() { "at the cluster scope".to_owned() } else { format!("in namespace {namespace:?}") };
     Err(Report::new("Forbidden", format!("user {:?} cannot {verb} {resource} {place}", user.username))
-        .hint(format!("it takes a role with {{apiGroups: [{group:?}], resources: [{resource}], verbs: [{verb}]}}"))
+        .hint(format!("this requires a role with {{apiGroups: [{group:?}], resources: [{resource}], verbs: [{verb}]}}"))
         .exit(Exit::Denied))
 }

@@ -28,7 +28,10 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
     let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
         return Err(Report::new("RunNotFound", format!("there is no record of run {run}"))
-            .hint("is it of another namespace, or of a module? The leader has its own recent runs only; barbless runs lists them")
+            .hint(
+                "does it belong to another namespace, or to a module? The leader keeps only its own recent runs; \
+                 barbless runs lists them",
+            )
             .exit(Exit::NotFound));
     }
     let (mut items, mut bytes) = (Vec::new(), 0);
@@ -40,8 +43,8 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
         let more = items_of(shared, id, query, &standings).await?;
         bytes += Sum::of(&more).bytes;
         if bytes > ANSWER_BYTES {
-            return Err(Report::new("AnswerTooLarge", format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))
-                .hint("ask for one application or one hook")
+            return Err(Report::new("AnswerTooLarge", format!("the response exceeds {} MiB", ANSWER_BYTES >> 20))
+                .hint("select one application or one hook")
                 .exit(Exit::Usage));
         }
         items.extend(more);
@@ -104,7 +107,7 @@ async fn items_of(
         (View::Render, Some(it)) => it.manifests(&secrets),
         (View::Dump, Some(it)) => vec![it.dump(&secrets)],
         _ if scope.name().is_some() => {
-            return Err(Report { message: "the operator does not run it".to_owned(), ..not_found(scope) });
+            return Err(Report { message: "the operator does not manage it".to_owned(), ..not_found(scope) });
         }
         _ => Vec::new(),
     };

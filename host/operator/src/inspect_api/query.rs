@@ -212,7 +212,7 @@ pub fn decode_error(status: StatusCode, body: &[u8]) -> Report {
     let field = |name: &str| document[name].as_str().map(str::to_owned);
     Report {
         code: field("reason").unwrap_or_else(|| "OperatorUnreachable".to_owned()),
-        message: field("message").unwrap_or_else(|| format!("the answer is {status}")),
+        message: field("message").unwrap_or_else(|| format!("the response status is {status}")),
         place: field("place"),
         hint: field("hint"),
         exit: STATUSES.iter().find(|it| it.1 == status).map_or(Exit::Failed, |it| it.0),

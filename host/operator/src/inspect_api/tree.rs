@@ -111,7 +111,7 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         workloads.iter().filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == id.label() && owner(it).is_none());
     roots.extend(labelled.cloned());
     let mut roots = build(&roots, &workloads);
-    let absent = if is_deployed { "it was applied and is gone" } else { "" };
+    let absent = if is_deployed { "it was applied but no longer exists" } else { "" };
     roots.extend(missing.into_iter().map(|object| Node {
         object,
         uid: String::new(),

@@ -101,8 +101,8 @@ fn diagnose<'a>(
         ..Diagnosis::default()
     };
     it.operator(status, operator, operator_namespace);
-    if let Some((_, other)) = field("message").rsplit_once(HELD_UP_BY) {
-        it.suggest(format!("barbless why {}", quoted(other)), "the failure that it waits for");
+    if let Some((_, other)) = field("message").rsplit_once(HELD_UP_BY).filter(|(_, it)| it.starts_with("module/")) {
+        it.suggest(format!("barbless why {}", quoted(other)), "the module that blocks it");
     }
     if let Some((id, message)) = super::status::pending_approval(status) {
         it.causes.push(vec![link("approval", message)]);
@@ -193,8 +193,8 @@ impl Diagnosis {
             self.suggest(format!("barbless logs {application} --hook {name}"), "what the hook logged");
         }
         self.causes.push(chain);
-        self.suggest(format!("barbless retry {application}"), "try again now");
-        self.suggest(format!("barbless skip {application} {name}"), "go on without the hook");
+        self.suggest(format!("barbless retry {application}"), "retry now");
+        self.suggest(format!("barbless skip {application} {name}"), "skip the hook");
     }
 
     fn objects(&mut self, path: &[&Node]) {
@@ -223,7 +223,7 @@ impl Diagnosis {
             let previous = if container.previous { " --previous" } else { "" };
             self.suggest(
                 format!("kubectl logs {name} -c {}{previous}", quoted(&container.name)),
-                "the whole log of the container",
+                "the full container log",
             );
         }
         let kind = format!("{}.{}", object.gvk.kind.to_lowercase(), object.gvk.group);
@@ -247,16 +247,15 @@ impl Diagnosis {
                     continue;
                 }
                 (_, "RequirementsUnmet" | "RequirementsUnknown") => {
-                    (format!("barbless scheduler {application}"), "what is required, and what is there")
+                    (format!("barbless scheduler {application}"), "required and available versions")
                 }
-                (_, "DownloadFailed") => (
-                    "kubectl get packagerepositories,applicationpackageversions".to_owned(),
-                    "which versions there are",
-                ),
+                (_, "DownloadFailed") => {
+                    ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")
+                }
                 (_, "LoadFromFilesystemFailed") => {
-                    (format!("barbless queue dump {application} -o yaml"), "the whole error")
+                    (format!("barbless queue dump {application} -o yaml"), "the full error")
                 }
-                (_, "SettingsInvalid") => (edit.clone(), "correct spec.settings"),
+                (_, "SettingsInvalid") => (edit.clone(), "fix spec.settings"),
                 (_, "ManifestsApplyFailed") if self.causes.is_empty() => {
                     (format!("barbless render {application}"), "the objects that are to be applied")
                 }

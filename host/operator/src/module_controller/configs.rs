@@ -127,7 +127,7 @@ async fn judge(
     };
     let Some(spec) = &config.spec else {
         return Err(
-            Failure::new("BadModuleConfig", "spec cannot be read").hint("apply the definitions of `barbless crds`")
+            Failure::new("BadModuleConfig", "spec cannot be read").hint("apply the CRDs printed by `barbless crds`")
         );
     };
     let written = spec.settings.clone().unwrap_or_else(|| json!({}));

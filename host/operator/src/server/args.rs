@@ -7,8 +7,8 @@ use clap::Args;
 /// The HTTPS server of `barbless operator`.
 #[derive(Debug, Clone, Args)]
 pub struct Https {
-    /// Address of the HTTPS server for the admission webhook and the inspect API, such as 0.0.0.0:9443; there is none
-    /// unless given.
+    /// Address of the HTTPS server for the admission webhook and the inspect API, such as 0.0.0.0:9443. Default:
+    /// disabled.
     #[arg(long, env = "BARBLESS_SECURE_LISTEN", value_name = "ADDRESS")]
     pub secure_listen: Option<SocketAddr>,
     /// Keep the caBundle of this ValidatingWebhookConfiguration up to date.
@@ -17,10 +17,10 @@ pub struct Https {
     /// Service in front of the HTTPS server; the certificate is valid for NAME.NAMESPACE.svc.
     #[arg(long, env = "BARBLESS_SERVICE_NAME", value_name = "NAME", default_value = "barbless")]
     pub service_name: String,
-    /// More host names or IP addresses for the certificate; localhost is always among them.
+    /// More host names or IP addresses for the certificate; localhost is always included.
     #[arg(long, value_name = "HOST", value_delimiter = ',', requires = "secure_listen")]
     pub tls_san: Vec<String>,
-    /// Where commands reach this process, if it runs neither in a Pod nor on their machine.
+    /// Address at which CLI commands reach this process, if it runs neither in a Pod nor on their machine.
     #[arg(long, env = "BARBLESS_ADVERTISE_ADDRESS", value_name = "HOST:PORT", requires = "secure_listen")]
     pub advertise_address: Option<String>,
 }

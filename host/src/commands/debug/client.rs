@@ -25,7 +25,8 @@ use tower::{BoxError, ServiceBuilder, ServiceExt as _};
 
 use super::session::Session;
 
-const OTHER_WAYS: &str = "is the operator running? If the API server cannot reach it, give --operator-address, for example that of a kubectl port-forward to the leader";
+const OTHER_WAYS: &str = "is the operator running? If the API server cannot reach it, pass --operator-address, for example the address of \
+     a kubectl port-forward to the leader";
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
@@ -127,7 +128,7 @@ async fn dial(session: &Session<'_>) -> Result<Box<dyn Stream>, Report> {
     }
     let body = to_bytes(Body::new(response.into_body()), ANSWER_BYTES).await.unwrap_or_default();
     let hint = if status == StatusCode::FORBIDDEN {
-        "the way to the operator needs get on pods/proxy in its namespace"
+        "reaching the operator requires get on pods/proxy in its namespace"
     } else {
         OTHER_WAYS
     };

@@ -39,7 +39,7 @@ impl<'a> Session<'a> {
             text.split_once(['/', '.']).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
         if let Some(flag) = flag.filter(|flag| *flag != namespace) {
             return Err(Report::new("BadName", format!("'{text}' is not in the namespace '{flag}'"))
-                .hint("leave --namespace out")
+                .hint("omit --namespace")
                 .exit(Exit::Usage));
         }
         ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad))
@@ -81,8 +81,8 @@ impl<'a> Session<'a> {
                 return work.await;
             }
             tokio::time::timeout(limit, work).await.map_err(|_| {
-                Report::new("TimedOut", format!("there is no answer after {limit:?}"))
-                    .hint("allow more with --request-timeout")
+                Report::new("TimedOut", format!("no response within {limit:?}"))
+                    .hint("increase --request-timeout")
                     .exit(Exit::TimedOut)
             })?
         }

@@ -25,13 +25,13 @@ pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String
             let status = barbless_domain::status::refused(generation, &why);
             match cluster.write_refusal((&namespace, &name), &status, jiff::Timestamp::now()).await {
                 Ok(false) => {}
-                Ok(true) => tracing::warn!(namespace, name, why = why.message, "an Application is not served"),
+                Ok(true) => tracing::warn!(namespace, name, why = why.message, "an Application is not managed"),
                 Err(error) => {
                     tracing::warn!(
                         namespace,
                         name,
                         error = error.chain(),
-                        "an Application is not told that it is not served"
+                        "cannot write the status of an unmanaged Application"
                     );
                 }
             }
@@ -49,7 +49,7 @@ pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String
             if !seen.desired.deleting
                 && let Err(error) = cluster.ensure_finalizer(&id).await
             {
-                tracing::warn!(application = %id, error = error.chain(), "the finalizer is not there yet");
+                tracing::warn!(application = %id, error = error.chain(), "cannot add the finalizer yet");
             }
             observer.observe(&seen).await;
         }
@@ -98,7 +98,7 @@ fn not_served(other: &ApplicationId, wanted: &str, id: &ApplicationId, package: 
                 "run barbless dev on the folder of that package, with --namespace {namespace} --name {name}"
             ));
     }
-    Failure::new("NotServed", format!("barbless dev looks after one application, which is {id}"))
+    Failure::new("NotServed", format!("barbless dev manages only one application: {id}"))
         .hint(format!("run it with --namespace {namespace} --name {name}"))
 }
 

@@ -142,7 +142,7 @@ fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
     let file = File::open(&path).map_err(|error| match error.kind() {
         std::io::ErrorKind::NotFound => Report::new("ClusterNotFound", "there is no development cluster")
             .at(place.clone())
-            .hint("make one with barbless dev PACKAGE --data-dir DIR")
+            .hint("create one with barbless dev PACKAGE --data-dir DIR")
             .exit(Exit::NotFound),
         _ => unusable(&error),
     })?;
@@ -152,7 +152,7 @@ fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
         Err(TryLockError::WouldBlock) => {
             return Err(Report::new("DataDirInUse", "another process has the development cluster open")
                 .at(place)
-                .hint("end barbless dev first, or plan against its API with --kubeconfig"));
+                .hint("stop barbless dev first, or plan against its API with --kubeconfig"));
         }
         Err(TryLockError::Error(error)) => return Err(unusable(&error)),
     }

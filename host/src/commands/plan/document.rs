@@ -310,7 +310,7 @@ impl Summary {
             *self;
         let mut parts = vec![format!("{create} to create"), format!("{change} to change")];
         for (count, what) in
-            [(recreate, "to make anew"), (delete, "to delete"), (in_the_way, "in the way"), (unknown, "unknown")]
+            [(recreate, "to recreate"), (delete, "to delete"), (in_the_way, "blocked"), (unknown, "unknown")]
         {
             if count > 0 {
                 parts.push(format!("{count} {what}"));

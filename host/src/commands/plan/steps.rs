@@ -153,8 +153,8 @@ fn condition(plan: &Plan, step: &Step) -> String {
         Work::Defined { .. } => format!("{} is served", name(plan, step)),
         Work::Ready { .. } => format!("{} is ready", name(plan, step)),
         Work::Await { external } => format!("{external} is ready"),
-        Work::Hook { .. } => format!("hook {} has begun", name(plan, step)),
-        Work::HookEnd { .. } => format!("hook {} has ended", name(plan, step)),
+        Work::Hook { .. } => format!("hook {} has started", name(plan, step)),
+        Work::HookEnd { .. } => format!("hook {} has finished", name(plan, step)),
         Work::Delete { .. } => format!("{} is deleted", name(plan, step)),
         Work::Gone { .. } => format!("{} is gone", name(plan, step)),
     }

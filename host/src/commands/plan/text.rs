@@ -64,7 +64,7 @@ impl Page {
         let revision = match (revision.from, revision.to) {
             (Some(from), Some(to)) => format!("revision {from} → {to}"),
             (None, Some(to)) => format!("revision {to}"),
-            (Some(from), None) => format!("revision {from} stays"),
+            (Some(from), None) => format!("revision {from} is unchanged"),
             (None, None) => "no revision".to_owned(),
         };
         match reason {
@@ -90,7 +90,7 @@ impl Page {
             self.hook(hook);
         }
         for later in &document.hooks_later {
-            self.line("", &format!("  {} ({}): runs when the plan is carried out", later.hook, later.trigger));
+            self.line("", &format!("  {} ({}): runs when the plan is applied", later.hook, later.trigger));
         }
     }
 
@@ -172,9 +172,9 @@ impl Page {
     fn details(&mut self, indent: &str, object: &ObjectPart) {
         for FieldPart { field, manager, settlement } in &object.fields {
             let says = match *settlement {
-                "taken" => "is taken",
-                "left" => "is left to it",
-                _ => "nobody says whether it is taken or left",
+                "taken" => "overwritten",
+                "left" => "left to that manager",
+                _ => "unresolved conflict; add a field-conflicts rule",
             };
             self.line("", &format!("{indent}field {field} of manager {manager:?}: {says}"));
         }
@@ -192,7 +192,7 @@ impl Page {
             }
         }
         if !document.problems.is_empty() {
-            self.heading("in the way");
+            self.heading("problems");
             for problem in &document.problems {
                 self.problem("  ", problem);
             }

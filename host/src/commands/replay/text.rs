@@ -65,7 +65,7 @@ fn counted(part: &str, count: usize) -> String {
         "operations" => ("operation", "operations"),
         "values" => ("change of values", "changes of values"),
         "metrics" => ("metric", "metrics"),
-        _ => ("line of log", "lines of log"),
+        _ => ("log line", "log lines"),
     };
     format!("{count} {}", if count == 1 { one } else { many })
 }

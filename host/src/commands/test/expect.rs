@@ -58,7 +58,7 @@ pub(super) fn compare(expect: &Expect, actual: &Actual) -> Vec<Mismatch> {
                 wanted["message"] = error["message"].clone();
             }
             if !matches(&wanted, error) {
-                mismatches.push(differs("error", "another error", &wanted, error));
+                mismatches.push(differs("error", "the error differs", &wanted, error));
             }
         }
     }
@@ -72,18 +72,18 @@ pub(super) fn compare(expect: &Expect, actual: &Actual) -> Vec<Mismatch> {
     if let Some(values) = &expect.values
         && !matches(values, &actual.values)
     {
-        mismatches.push(differs("values", "other values", values, &actual.values));
+        mismatches.push(differs("values", "the values differ", values, &actual.values));
     }
     if let Some(answer) = &expect.answer
         && !matches(answer, &actual.answer)
     {
-        mismatches.push(differs("answer", "another answer", answer, &actual.answer));
+        mismatches.push(differs("answer", "the response differs", answer, &actual.answer));
     }
     if let Some(logs) = &expect.logs
         && let Some(missing) = missing_line(logs, &actual.logs)
     {
         let difference = difference::of(Some(&json!(logs)), Some(&json!(actual.logs)), &mut Budget::default());
-        let message = format!("no line of the log contains {missing:?}, or it comes in another order");
+        let message = format!("no log line contains {missing:?}, or the lines are in a different order");
         mismatches.push(Mismatch { part: "logs", message, difference });
     }
     if let Some(metrics) = &expect.metrics {

@@ -134,7 +134,7 @@ fn unfit_trigger(hook: &HookDeclaration, trigger: &Trigger) -> Option<(String, S
     match trigger {
         Trigger::Lifecycle(stage) => hook.order_at(*stage).is_none().then(|| {
             let message = format!("hook '{}' is not bound to {}", hook.name, stage.as_str());
-            (message, "leave the trigger out to take the first binding of the hook".to_owned())
+            (message, "omit the trigger to use the hook's first binding".to_owned())
         }),
         Trigger::Schedule(name) => {
             let schedules: Vec<&str> = hook.schedules().map(|schedule| schedule.name.as_str()).collect();
@@ -224,8 +224,7 @@ async fn projected(
         }
         if let Some(why) = unselected(binding, &object, only) {
             let message = format!("binding '{}' does not select this object: {why}", binding.name);
-            let hint =
-                "make the object one that the binding selects, or leave it out: the hook would not see it".to_owned();
+            let hint = "change the object to match the binding, or remove it: the hook would not see it".to_owned();
             problems.push(Problem { hint: Some(hint), ..document.problem("NotSelected", &at, message) });
             continue;
         }
@@ -234,7 +233,7 @@ async fn projected(
             Err(why) => {
                 let message = format!("the filter of binding '{}' fails: {why}", binding.name);
                 let hint =
-                    "in real life the snapshot would not be there: give the reason as notSynchronised".to_owned();
+                    "in a cluster the snapshot would be unavailable: set notSynchronised to the reason".to_owned();
                 problems.push(Problem { hint: Some(hint), ..document.problem("FilterFailed", &at, message) });
             }
         }
@@ -287,7 +286,7 @@ fn unlabelled<'o>(selector: Option<&LabelSelector>, label: impl Fn(&str) -> Opti
         let (holds, words) = match one.operator {
             LabelOperator::In => (is_one_of, "must be one of the values"),
             LabelOperator::NotIn => (!is_one_of, "must be none of the values"),
-            LabelOperator::Exists => (found.is_some(), "must be there"),
+            LabelOperator::Exists => (found.is_some(), "must exist"),
             LabelOperator::DoesNotExist => (found.is_none(), "must be absent"),
         };
         if !holds {

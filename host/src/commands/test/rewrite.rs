@@ -53,7 +53,7 @@ pub(super) fn expectations(document: &Document, text: &str, changes: &[(&Case, V
 }
 
 fn cannot(file: &str) -> Report {
-    Report::new("CannotRewrite", "the file cannot be changed without changing more than is meant")
+    Report::new("CannotRewrite", "the file cannot be updated without unintended changes")
         .at(file)
         .hint("write the cases in block style, each key on a line of its own, and without aliases")
         .exit(Exit::Failed)

@@ -34,7 +34,7 @@ pub(super) struct Call<'a> {
 impl Call<'_> {
     pub(super) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
         timeout_at(self.deadline + GRACE, self.recorded(hook, review)).await.unwrap_or_else(|_| {
-            Err(Failure::new("HookTimedOut", format!("hook '{hook}': did not end in time")).hint("try again"))
+            Err(Failure::new("HookTimedOut", format!("hook '{hook}': did not finish in time")).hint("try again"))
         })
     }
 

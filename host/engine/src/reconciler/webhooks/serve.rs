@@ -132,7 +132,7 @@ impl Call<'_> {
         let mut chain = Chain::new(self.package.hooks.iter().map(|hook| &hook.declaration), crd_name, request)?;
         while let Some((hook, review)) = chain.ask() {
             let Reply::Converted(objects) = Box::pin(self.run(hook, Arc::new(review))).await? else {
-                return Err(Failure::new("InternalError", "the sandbox let an answer pass that does not fit"));
+                return Err(Failure::new("InternalError", "the sandbox accepted a response of the wrong type"));
             };
             chain.answered(objects)?;
         }

@@ -37,9 +37,9 @@ fn hostile_archives_are_refused() {
         (vec![header(Regular, b"\xff", 0o644, 0)], "not UTF-8"),
         (vec![entry(Symlink, "a", "")], "is a link"),
         (vec![entry(Link, "a", "")], "is a link"),
-        (vec![entry(Char, "a", "")], "no plain file"),
-        (vec![entry(Fifo, "a", "")], "no plain file"),
-        (vec![entry(XHeader, "x", "22 GNU.sparse.major=1\n"), file("a")], "no plain file"),
+        (vec![entry(Char, "a", "")], "not a regular file"),
+        (vec![entry(Fifo, "a", "")], "not a regular file"),
+        (vec![entry(XHeader, "x", "22 GNU.sparse.major=1\n"), file("a")], "not a regular file"),
         (vec![header(Regular, b"a", 0o4755, 0)], "setuid"),
         (vec![file("a/.wh.b")], "whiteout"),
         (vec![file("a"), file("./a")], "twice"),
@@ -51,7 +51,7 @@ fn hostile_archives_are_refused() {
         (vec![header(Regular, b"a", 0o644, 100)], "cannot be read"),
         (vec![entry(GNULongName, "x", &"a".repeat(100_000)), file("a")], "a header has more than"),
         (vec![entry(Directory, "a", &"a".repeat(100_000)), file("b")], "a header has more than"),
-        (vec![entry(Directory, "a", ""); 20_001], "more than 20000 entries"),
+        (vec![entry(Directory, "a", ""); 20_001], "exceeds the limit of 20000 entries"),
     ];
     for (entries, expected) in cases {
         let message = unpack(&[entries.concat()]).expect_err(expected).message;

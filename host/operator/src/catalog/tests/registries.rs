@@ -107,15 +107,15 @@ async fn lies_and_endless_answers_are_refused() {
     let (image, _) = Image::read(&registry, "p", Part::Tag("linux")).await.unwrap();
     assert_eq!(image.unpack().await, Ok(source("p", "1.0.0")));
     for (tag, expected) in [
-        ("forged", "has another digest"),
+        ("forged", "does not match its digest"),
         ("path", "64 hexadecimal digits"),
-        ("short", "more than 1 bytes"),
+        ("short", "exceeds 1 bytes"),
         ("long", "not 100000"),
         ("huge", "the limits are"),
         ("negative", "the limits are"),
         ("zstd", "not tar or tar+gzip"),
         ("plan9", "no entry for linux/amd64"),
-        ("endless", "more than 4194304 bytes"),
+        ("endless", "exceeds 4194304 bytes"),
         ("circle", "too many redirects"),
         ("inward", "internal address"),
         ("realm", "internal address"),

@@ -110,7 +110,7 @@ impl<'a> Session<'a> {
         self.apply(&deferred).await?;
         for object in std::mem::take(&mut self.deferred) {
             let kind = text_of(&object["kind"]);
-            self.ui.heading(&format!("warning: dev.yaml: no enabled module defines {kind}, so the object is left out"));
+            self.ui.heading(&format!("warning: dev.yaml: no enabled module defines {kind}, so the object is skipped"));
         }
         self.settle(what).await
     }
@@ -211,7 +211,7 @@ impl<'a> Session<'a> {
                 let (metadata, status) = (&object["metadata"], &object["status"]);
                 let state = format!("{kind} {}", text_of(&metadata["name"]));
                 if status["observedGeneration"] != metadata["generation"] || metadata["deletionTimestamp"].is_string() {
-                    let message = "the operator is not done with it".to_owned();
+                    let message = "the operator has not finished reconciling it".to_owned();
                     return Ok(self.at_work().or(Some(Summary { state, message, tip: String::new() })));
                 }
                 let accepted = &status["conditions"][0];

@@ -52,7 +52,7 @@ fn what_begins_together_is_one_stage() {
         shown(&plan),
         [
             "pre-upgrade hook Job.batch/migrate | ",
-            "apply ConfigMap/b, ConfigMap/a | hook Job.batch/migrate has ended",
+            "apply ConfigMap/b, ConfigMap/a | hook Job.batch/migrate has finished",
             "apply Deployment.apps/web | ConfigMap applied",
             "delete ConfigMap/old | workloads ready",
         ]

@@ -69,7 +69,7 @@ fn document() -> Document {
         steps: Vec::new(),
         stages: vec![Stage {
             acts: vec![("apply".to_owned(), vec!["ConfigMap/a".to_owned(), "ConfigMap/b".to_owned()])],
-            after: vec!["hook Pod/h has ended".to_owned()],
+            after: vec!["hook Pod/h has finished".to_owned()],
         }],
         objects: vec![
             hook,
@@ -103,11 +103,11 @@ hooks
     ! create Secret demo/s: denied
       [NotGranted] hook 'greet': create Secret demo/s: no permission
         help: grant it
-  after (afterHelm): runs when the plan is carried out
+  after (afterHelm): runs when the plan is applied
 
 2 steps in 1 stage
   1. apply ConfigMap/a, ConfigMap/b
-     after: hook Pod/h has ended
+     after: hook Pod/h has finished
 
 objects
   + create Pod/h (pre-upgrade hook)  # templates/a.yaml
@@ -117,17 +117,17 @@ objects
       +a: 2
       … 2 lines more
   ! conflict ConfigMap/c  # templates/a.yaml
-      field .data.x of manager \u{22}kubectl\u{22}: nobody says whether it is taken or left
+      field .data.x of manager \u{22}kubectl\u{22}: unresolved conflict; add a field-conflicts rule
   - delete ConfigMap/d  # templates/a.yaml
 
 notes
   a note
 
-in the way
+problems
   [NotGranted] hook 'greet': create Secret demo/s: no permission
     help: grant it
 
-plan: 0 to create, 1 to change, 1 to delete, 1 in the way, 1 unchanged; 1 hook with 1 change; 1 Helm hook
+plan: 0 to create, 1 to change, 1 to delete, 1 blocked, 1 unchanged; 1 hook with 1 change; 1 Helm hook
 ";
 
 #[test]
