@@ -17,7 +17,6 @@ use sha2::{Digest as _, Sha256};
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
-use super::hex;
 use crate::error::{LoadError, SandboxError};
 
 /// Bytes of the key, and of the digest at the end of a file.
@@ -209,11 +208,7 @@ fn read_key(path: &Path) -> io::Result<[u8; KEY_BYTES]> {
 }
 
 fn random(bytes: &mut [u8]) -> io::Result<()> {
-    let mut filled = 0;
-    while let Some(rest) = bytes.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-        filled += rustix::rand::getrandom(rest, rustix::rand::GetRandomFlags::empty())?;
-    }
-    Ok(())
+    getrandom::fill(bytes).map_err(|error| io::Error::other(error.to_string()))
 }
 
 /// A file that goes away unless it was renamed.
@@ -250,5 +245,5 @@ fn fingerprint(engine: &Engine) -> String {
     }
     let mut sha = Sha(Sha256::new());
     engine.precompile_compatibility_hash().hash(&mut sha);
-    hex(sha.0.finalize().get(..16).unwrap_or_default())
+    hex::encode(sha.0.finalize().get(..16).unwrap_or_default())
 }
