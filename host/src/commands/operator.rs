@@ -32,6 +32,6 @@ fn allow_many_connections() {
     // macOS has no hard limit, but rejects a soft limit above its OPEN_MAX.
     let current = maximum.or(Some(10_240));
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
-        tracing::warn!(%error, "the limit of open files stays as it is");
+        tracing::warn!(%error, "cannot raise the open file limit");
     }
 }
