@@ -34,6 +34,7 @@ pub mod pace;
 pub mod package;
 pub mod pipeline;
 pub mod queue;
+pub mod reason;
 pub mod release;
 pub mod request;
 pub mod requirement;
