@@ -9,7 +9,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Manifest, PackageType};
 use barbless_engine::reconciler::instance::Grants;
 use barbless_engine::reconciler::permissions::{AutoGrant, Purpose};
-use barbless_engine::report::{self, Exit, Report};
+use barbless_engine::report::{self, Report};
 use barbless_engine::{bundle, files};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -102,7 +102,7 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
             Value::Null => Map::new(),
             _ => {
                 let report = Report::new("BadSettings", "settings are an object");
-                return Err(report.at(path.display().to_string()).exit(Exit::Usage));
+                return Err(report.at(path.display().to_string()));
             }
         };
     }
@@ -126,8 +126,7 @@ pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     if source.manifest_file().is_none() && !source.is_chart() {
         return Err(Report::new("ManifestMissing", "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
-            .hint("give the folder of a package or of a Helm chart, or a chart archive (.tgz)")
-            .exit(Exit::NotFound));
+            .hint("give the folder of a package or of a Helm chart, or a chart archive (.tgz)"));
     }
     source.manifest().map_err(|problems| Report::from(report::failure_of(&problems)))
 }
@@ -144,8 +143,7 @@ pub(crate) fn refuse_module(manifest: &Manifest, why: &str) -> Result<(), Report
         return Ok(());
     }
     Err(Report::new("WrongPackageType", format!("{} is a module: {why}", manifest.name))
-        .hint("run barbless dev on the folder that holds modules/; render and test take a single module")
-        .exit(Exit::Usage))
+        .hint("run barbless dev on the folder that holds modules/; render and test take a single module"))
 }
 
 /// The identity of a package that is tried out; a module always has its own name.
@@ -160,7 +158,7 @@ pub(crate) fn identity_of(
         }
         PackageType::Module => ApplicationId::module(namespace.unwrap_or(MODULES_NAMESPACE), &manifest.name),
     };
-    id.map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Usage))
+    id.map_err(|error| Report::new("BadName", error.to_string()))
 }
 
 /// The name of a package as the name of an application: it may be too long for one.
@@ -180,9 +178,8 @@ pub(crate) fn default_name_at(path: &Path, package: &str) -> String {
 /// # Errors
 /// `BadName`, which is wrong usage.
 pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
-    ApplicationId::new(namespace, name).map_err(|error| {
-        Report::new("BadName", error.to_string()).hint("give another --name or --namespace").exit(Exit::Usage)
-    })
+    ApplicationId::new(namespace, name)
+        .map_err(|error| Report::new("BadName", error.to_string()).hint("give another --name or --namespace"))
 }
 
 pub(crate) async fn prepare_cluster(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<(), Report> {
@@ -217,7 +214,6 @@ pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
         Report::new("BadGrants", error.to_string())
             .at(path.display().to_string())
             .hint("a grant has permissions (as in package.yaml) and optionally interfaces")
-            .exit(Exit::Usage)
     })?;
     let mut grant = Grant::with(file.permissions);
     if let Some(mut interfaces) = file.interfaces {

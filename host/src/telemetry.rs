@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use barbless_engine::redaction::logs::Redacted;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use barbless_engine::spans::SPANS;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::trace::SdkTracerProvider;
@@ -59,7 +59,6 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     let filter = EnvFilter::try_new(format!("{quiet}{filter},{SPANS}=off")).map_err(|error| {
         Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
-            .exit(Exit::Usage)
     })?;
     let lines = fmt::layer().with_writer(std::io::stderr);
     let lines = match format {

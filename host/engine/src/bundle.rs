@@ -81,8 +81,7 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
     if !folder.is_dir() {
         return Err(Report::new("PackageNotFound", "there is no such folder")
             .at(shown)
-            .hint("give the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)")
-            .exit(crate::report::Exit::NotFound));
+            .hint("give the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)"));
     }
     Ok(checkout::scan_hooks(folder).record(below(folder, "")?))
 }

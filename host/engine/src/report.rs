@@ -5,10 +5,11 @@ use std::process::ExitCode;
 
 use barbless_domain::event::Failure;
 use barbless_domain::package::Problem;
+use barbless_domain::reason::ExitClass;
 
 pub use barbless_domain::error::chain;
 
-/// How the program ends. The numbers are documented in the README and never change.
+/// How the program ends. The numbers are documented in `docs/reference/errors.md` and never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
     /// Done.
@@ -31,19 +32,40 @@ pub enum Exit {
     Interrupted,
 }
 
+impl Exit {
+    /// The exit code of the process.
+    #[must_use]
+    pub fn code(self) -> u8 {
+        match self {
+            Self::Ok => 0,
+            Self::Failed => 1,
+            Self::Usage => 2,
+            Self::Difference => 3,
+            Self::TimedOut => 4,
+            Self::NotFound => 5,
+            Self::Denied => 6,
+            Self::ChecksFailed => 7,
+            Self::Interrupted => 130,
+        }
+    }
+}
+
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
-        Self::from(match exit {
-            Exit::Ok => 0,
-            Exit::Failed => 1,
-            Exit::Usage => 2,
-            Exit::Difference => 3,
-            Exit::TimedOut => 4,
-            Exit::NotFound => 5,
-            Exit::Denied => 6,
-            Exit::ChecksFailed => 7,
-            Exit::Interrupted => 130,
-        })
+        Self::from(exit.code())
+    }
+}
+
+impl From<ExitClass> for Exit {
+    fn from(class: ExitClass) -> Self {
+        match class {
+            ExitClass::Failed => Self::Failed,
+            ExitClass::Usage => Self::Usage,
+            ExitClass::TimedOut => Self::TimedOut,
+            ExitClass::NotFound => Self::NotFound,
+            ExitClass::Denied => Self::Denied,
+            ExitClass::Interrupted => Self::Interrupted,
+        }
     }
 }
 
@@ -63,9 +85,15 @@ pub struct Report {
 }
 
 impl Report {
-    /// A failure with a code and a message.
+    /// A failure with a code and a message. The table of reason codes gives its exit code.
     pub fn new(code: &str, message: impl Into<String>) -> Self {
-        Self { code: code.to_owned(), message: message.into(), place: None, hint: None, exit: Exit::Failed }
+        Self {
+            code: code.to_owned(),
+            message: message.into(),
+            place: None,
+            hint: None,
+            exit: ExitClass::of(code).into(),
+        }
     }
 
     /// At this place.
@@ -82,7 +110,7 @@ impl Report {
         self
     }
 
-    /// Ending the program like this.
+    /// Overrides the exit code; the row of the reason code must name the exception.
     #[must_use]
     pub fn exit(mut self, exit: Exit) -> Self {
         self.exit = exit;
@@ -95,17 +123,10 @@ impl Report {
     }
 }
 
+/// A failure can carry any code that a hook chose, such as `TimedOut`, so only denials keep their exit class.
 impl From<Failure> for Report {
     fn from(failure: Failure) -> Self {
-        let denied = [
-            "NotGranted",
-            "ClusterScopeNotGranted",
-            "InterfaceNotGranted",
-            "ForeignNamespace",
-            "ForeignObject",
-            "HostObject",
-        ];
-        let exit = if denied.contains(&failure.reason.as_str()) { Exit::Denied } else { Exit::Failed };
+        let exit = if ExitClass::of(&failure.reason) == ExitClass::Denied { Exit::Denied } else { Exit::Failed };
         Self { code: failure.reason, message: failure.message, place: None, hint: failure.hint, exit }
     }
 }

@@ -9,7 +9,7 @@ use barbless_domain::election::Timing;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Backoff;
 use barbless_engine::health::Assessor;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 
 use crate::modules::Modules;
 use crate::server;
@@ -66,8 +66,7 @@ impl Config {
         {
             return Err(Report::new("PackageNotFound", "there is no such folder")
                 .at(folder.display().to_string())
-                .hint("give --packages a folder of packages")
-                .exit(Exit::NotFound));
+                .hint("give --packages a folder of packages"));
         }
         let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;
         let process = format!("{process:016x}");
@@ -102,8 +101,7 @@ fn modules(dir: &Path, args: &Operator, own_namespace: &str) -> Result<Arc<Modul
     if namespace == own_namespace {
         return Err(Report::new("BadModulesNamespace", "a Pod of a module could run as the operator there")
             .at(format!("--modules-namespace {namespace}"))
-            .hint("give modules a namespace of their own")
-            .exit(Exit::Usage));
+            .hint("give modules a namespace of their own"));
     }
     let folder = barbless_engine::bundle::platform::read(dir, &args.bundle, args.edition.as_deref())?;
     let backoff = Backoff { first: args.module_retry_first, cap: args.module_retry_max };

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -93,7 +93,6 @@ async fn in_time(work: impl Future<Output = Result<Value, Report>>) -> Result<Va
     tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
         Report::new("TimedOut", format!("the operator has no answer after {WORK_TIME:?}"))
             .hint("ask for less, or check the API server")
-            .exit(Exit::TimedOut)
     })?
 }
 

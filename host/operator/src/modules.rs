@@ -12,7 +12,7 @@ use barbless_domain::package::Package;
 use barbless_engine::bundle::platform::Folder;
 use barbless_engine::metrics::ModuleQueues;
 use barbless_engine::reconciler::Handle;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use tokio::sync::watch;
 
 /// The modules of an operator.
@@ -47,13 +47,11 @@ impl Modules {
             Report::of("DependencyCycle", &cycle)
                 .at(dir.display().to_string())
                 .hint("take one of these requirements out of its manifest")
-                .exit(Exit::Usage)
         })?;
         let mut by_id = BTreeMap::new();
         for package in packages.into_iter().chain([folder.global]) {
-            let id = ApplicationId::module(namespace, &package.manifest.name).map_err(|bad| {
-                Report::of("BadName", &bad).hint("give another --modules-namespace").exit(Exit::Usage)
-            })?;
+            let id = ApplicationId::module(namespace, &package.manifest.name)
+                .map_err(|bad| Report::of("BadName", &bad).hint("give another --modules-namespace"))?;
             by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
         }
         let (doubtful_defaults, running, paused) = Default::default();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use barbless_cluster::{Cluster, TrustStore};
 use barbless_domain::webhook::registration::{Endpoint, Origin};
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -58,8 +58,7 @@ impl Server {
         let names: BTreeSet<String> = always.into_iter().chain(tls_san.iter().cloned()).collect();
         if let Some(name) = names.iter().find(|it| rustls::pki_types::ServerName::try_from(it.as_str()).is_err()) {
             return Err(Report::new("BadName", format!("{name:?} is neither a host name nor an IP address"))
-                .hint("check --service-name and --tls-san")
-                .exit(Exit::Usage));
+                .hint("check --service-name and --tls-san"));
         }
         let taken = |error: std::io::Error| {
             Report::of("ListenFailed", &error).at(address.to_string()).hint("give another address with --secure-listen")

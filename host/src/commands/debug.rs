@@ -141,8 +141,7 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
         // It may as well be a mistyped path.
         false => Report::new("NoPackage", "there is no such file or folder")
             .at(args.package.display().to_string())
-            .hint(format!("nor was an application of that name found: {}", report.message))
-            .exit(Exit::NotFound),
+            .hint(format!("nor was an application of that name found: {}", report.message)),
     })?;
     let options = Options { show_secrets: args.show_secrets, ..Options::default() };
     let document = session.ask(&Query { scope, view: View::Render, options }).await?;

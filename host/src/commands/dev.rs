@@ -114,7 +114,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let manifest = manifest(&args.package)?;
     refuse_module(&manifest, "it runs with the global hooks and the modules that it needs")?;
     if args.bundle.is_some() || args.edition.is_some() {
-        return Err(Report::new("BadArguments", "--bundle and --edition are for a platform").exit(Exit::Usage));
+        return Err(Report::new("BadArguments", "--bundle and --edition are for a platform"));
     }
     grants(args.grants.as_deref())?;
     barbless_engine::health::Assessor::load(&args.health)?;
@@ -154,7 +154,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         let result = tokio::select! {
             result = life => result,
             () = interrupted() => {
-                Err(Report::new("Interrupted", "stopped by the user").exit(Exit::Interrupted))
+                Err(Report::new("Interrupted", "stopped by the user"))
             }
         };
         ui.finish();
@@ -370,9 +370,11 @@ fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Su
             message.push_str(part);
         }
     }
-    Report::new("TimedOut", message)
-        .hint(if summary.tip.is_empty() { "give more time with --timeout".to_owned() } else { summary.tip })
-        .exit(Exit::TimedOut)
+    Report::new("TimedOut", message).hint(if summary.tip.is_empty() {
+        "give more time with --timeout".to_owned()
+    } else {
+        summary.tip
+    })
 }
 
 /// Shows what happens until the user has enough.

@@ -107,10 +107,9 @@ async fn of_application(
     let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let (namespace, name) =
         name.split_once(['/', '.']).unwrap_or((args.namespace.as_deref().unwrap_or(client.default_namespace()), name));
-    let id = ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error).exit(Exit::Usage))?;
+    let id = ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error))?;
     let cluster = Cluster::new(client);
-    let absent =
-        |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint).exit(Exit::NotFound);
+    let absent = |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint);
     let seen = cluster.application(&id).await?;
     let seen = seen.ok_or_else(|| {
         absent(

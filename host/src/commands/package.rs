@@ -177,5 +177,5 @@ fn tell(prefix: &str, Bundle { id, image, .. }: &Bundle) -> Result<(), Report> {
 }
 
 fn usage(message: &str) -> Report {
-    Report::new("BadArgument", message).exit(Exit::Usage)
+    Report::new("BadArgument", message)
 }

@@ -93,7 +93,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args))).await;
     let document = planned.unwrap_or_else(|_| {
         let message = format!("the plan was not made within {:?}", args.timeout);
-        Err(Report::new("TimedOut", message).hint("give more time with --timeout").exit(Exit::TimedOut))
+        Err(Report::new("TimedOut", message).hint("give more time with --timeout"))
     })?;
     let text = match args.output {
         Output::Json => serde_json::to_string_pretty(&document)

@@ -58,7 +58,6 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     let text = rendered.helm_template(&shown).map_err(|message| {
         Report::new("TemplateNotFound", message)
             .hint("give the path below the chart, such as templates/web.yaml; templates that write nothing have none")
-            .exit(Exit::NotFound)
     })?;
     output::print(&text)?;
     Ok(Exit::Ok)
@@ -79,7 +78,6 @@ fn application(args: &Render) -> Result<Option<&str>, Report> {
             "the flags of a cluster go with NAMESPACE/NAME, and with no flag of a local rendering",
         )
         .hint("to see what other settings would do in a cluster, use barbless plan")
-        .exit(Exit::Usage)
     })
 }
 
@@ -102,14 +100,11 @@ fn kind(path: &Path) -> Result<Kind, Report> {
         return Ok(Kind::Package);
     }
     if !path.exists() {
-        return Err(Report::new("NoPackage", "there is no such file or folder")
-            .at(path.display().to_string())
-            .exit(Exit::NotFound));
+        return Err(Report::new("NoPackage", "there is no such file or folder").at(path.display().to_string()));
     }
     Err(Report::new("NoPackage", "there is neither package.yaml nor Chart.yaml")
         .at(path.display().to_string())
-        .hint("give the folder of a package or of a Helm chart, or a packed chart (.tgz)")
-        .exit(Exit::NotFound))
+        .hint("give the folder of a package or of a Helm chart, or a packed chart (.tgz)"))
 }
 
 fn package(args: &Render) -> Result<template::Rendered, Report> {
@@ -166,8 +161,7 @@ fn chart(args: &Render) -> Result<template::Rendered, Report> {
     let name = args.name.clone().unwrap_or_else(|| RELEASE.to_owned());
     if !template::is_release_name(&name) {
         return Err(Report::new("BadName", format!("'{name}' is no name of a release"))
-            .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last")
-            .exit(Exit::Usage));
+            .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last"));
     }
     let files = chart_files::read(&args.package, chart_files::Selection::Helm)?;
     let values = given::values(args)?;
@@ -223,9 +217,9 @@ fn clock() -> Result<i64, Report> {
     const VARIABLE: &str = "SOURCE_DATE_EPOCH";
     let Some(text) = std::env::var_os(VARIABLE) else { return Ok(0) };
     let seconds = text.to_str().and_then(|text| text.trim().parse::<i64>().ok());
-    seconds.and_then(|seconds| seconds.checked_mul(1_000)).ok_or_else(|| {
-        Report::new("BadTime", format!("{VARIABLE} is not a number of seconds since 1970")).exit(Exit::Usage)
-    })
+    seconds
+        .and_then(|seconds| seconds.checked_mul(1_000))
+        .ok_or_else(|| Report::new("BadTime", format!("{VARIABLE} is not a number of seconds since 1970")))
 }
 
 fn fresh() -> Result<([u8; 32], i64), Report> {

@@ -104,13 +104,11 @@ fn nothing_to_compare(end: &RunEnd) -> Option<&'static str> {
 fn input(archive: &Archive, record: &RunRecord) -> Result<Arc<RunInput>, Report> {
     let input = archive.input(record).map_err(|error| runs::report(&error))?;
     input.map(Arc::new).ok_or_else(|| {
-        Report::new("InputNotKept", format!("what went into run {} is not kept", record.id))
-            .hint(format!(
-                "inputs of more than {} MiB are not kept, and those of the oldest runs make room for newer ones: barbless \
+        Report::new("InputNotKept", format!("what went into run {} is not kept", record.id)).hint(format!(
+            "inputs of more than {} MiB are not kept, and those of the oldest runs make room for newer ones: barbless \
                  runs -o wide says which runs can be replayed; a filter on the bindings makes snapshots smaller",
-                RECORD_INPUT_BYTES / 1024 / 1024
-            ))
-            .exit(Exit::NotFound)
+            RECORD_INPUT_BYTES / 1024 / 1024
+        ))
     })
 }
 
@@ -135,9 +133,7 @@ fn component(args: &Replay, archive: &Archive, record: &RunRecord) -> Result<(Ve
         Some(_) => "the components of the package have changed since; compare with one of them: --component NEW.wasm",
         None => "give the folder of the package with --package, or another component with --component",
     };
-    Err(Report::new("ComponentNotKept", format!("the component {} is not kept", record.component))
-        .hint(hint)
-        .exit(Exit::NotFound))
+    Err(Report::new("ComponentNotKept", format!("the component {} is not kept", record.component)).hint(hint))
 }
 
 fn component_in(package: &Path, digest: &str) -> Result<Option<Vec<u8>>, Report> {
@@ -166,13 +162,12 @@ async fn run(
         let names: Vec<&str> = component.hooks().iter().map(|hook| hook.name.as_str()).collect();
         return Err(Report::new("HookNotFound", format!("there is no hook '{}'", input.hook))
             .at(words)
-            .hint(format!("its hooks are: {}", names.join(", ")))
-            .exit(Exit::NotFound));
+            .hint(format!("its hooks are: {}", names.join(", "))));
     };
     let instance = &input.instance;
     let identify = if instance.is_module { ApplicationId::module } else { ApplicationId::new };
-    let id =
-        identify(&instance.namespace, &instance.name).map_err(|error| Report::new("BadName", error.to_string()))?;
+    let id = identify(&instance.namespace, &instance.name)
+        .map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Failed))?;
     // A component that lacks an interface does not run at all, so a recorded run had what it imports. Nothing is carried
     // out, so nothing is to be allowed.
     let prepared = sandbox

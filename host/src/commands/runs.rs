@@ -37,9 +37,7 @@ impl Wanted<'_> {
             true => "no run is kept yet".to_owned(),
             false => format!("there are runs of {}", some_of(names)),
         };
-        Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'"))
-            .hint(hint)
-            .exit(Exit::NotFound))
+        Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'")).hint(hint))
     }
 
     fn has(&self, record: &RunRecord) -> bool {
@@ -70,8 +68,7 @@ pub(crate) fn open(data_dir: &Path) -> Result<Archive, Report> {
 pub(crate) fn report(error: &RunsError) -> Report {
     match error {
         RunsError::Missing { .. } => Report::of("RunsNotFound", error)
-            .hint("give the folder that barbless dev keeps its records in: barbless dev PACKAGE --data-dir DIR")
-            .exit(Exit::NotFound),
+            .hint("give the folder that barbless dev keeps its records in: barbless dev PACKAGE --data-dir DIR"),
         RunsError::Damaged { .. } => Report::of("RunsDamaged", error)
             .hint("barbless dev puts a damaged file aside and begins a new one; copies of it may still be read"),
         RunsError::Open { .. } => Report::of("DataDirUnusable", error)
@@ -93,7 +90,6 @@ pub(crate) fn find(archive: &Archive, run: u64) -> Result<RunRecord, Report> {
     records.into_iter().find(|record| record.id == run).ok_or_else(|| {
         Report::new("RunNotFound", format!("there is no record of run {run}"))
             .hint(format!("{range}; barbless runs lists them"))
-            .exit(Exit::NotFound)
     })
 }
 

@@ -85,7 +85,7 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
                 ("there are no test cases", "write some, or make one of a run: barbless replay RUN --save-fixture FILE")
             }
         };
-        return Err(Report::new("NoTests", message).at(folder).hint(hint).exit(Exit::NotFound));
+        return Err(Report::new("NoTests", message).at(folder).hint(hint));
     }
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;

@@ -163,7 +163,8 @@ pub const AREAS: &[Area] = &[
         row("BadValue", Failed, "A value is not one that its key accepts.")
             .except("2 in the operator's configuration and in test files"),
         row("BadVersion", Failed, "A version is not a semantic version, or `configVersion` is not `v1`."),
-        row("ChartInvalid", Failed, "`Chart.yaml`, `values.yaml`, the archive or the layout of a chart is invalid."),
+        row("ChartInvalid", Failed, "`Chart.yaml`, `values.yaml`, the archive or the layout of a chart is invalid.")
+            .except("2 for a values file of `barbless render`"),
         row("ChartLink", Failed, "A symbolic link points outside the chart.")
             .fix("Replace it with its target, or list it in `.helmignore`."),
         row("ChartOddFile", Failed, "An entry of the chart is neither a file nor a folder."),

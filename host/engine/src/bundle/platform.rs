@@ -68,7 +68,7 @@ pub fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
     let place = modules.display().to_string();
     let none = |why: String| {
         let hint = "give the folder that holds modules/NAME/; if it is a mount, check the volume";
-        Report::new("NoModules", why).at(&place).hint(hint).exit(Exit::NotFound)
+        Report::new("NoModules", why).at(&place).hint(hint)
     };
     let mut found = Vec::new();
     for entry in modules.read_dir().map_err(|error| none(error.to_string()))? {

@@ -36,7 +36,7 @@ pub fn checks(args: &HealthChecks) -> Result<Checks, Report> {
 }
 
 fn bad(error: ConfigError) -> Report {
-    Report::new("BadHealthCheck", error.message).at(error.place).hint(error.hint).exit(Exit::Usage)
+    Report::new("BadHealthCheck", error.message).at(error.place).hint(error.hint)
 }
 
 fn languages(folder: &Path) -> impl Iterator<Item = Language> {
@@ -79,7 +79,6 @@ fn no_checks(folder: &Path, why: &str) -> Report {
     Report::new("NoHealthChecks", why)
         .at(folder.display().to_string())
         .hint("give the folder that has <group>/<Kind>/health.lua")
-        .exit(Exit::NotFound)
 }
 
 pub fn text(path: &Path) -> Result<String, Report> {

@@ -68,7 +68,7 @@ async fn check_modules_namespace(cluster: &Cluster, modules: &Modules) -> Result
         "start with --modules-namespace {namespace}; to move the modules, disable them there first. If that release is gone, \
          run `kubectl delete module {name}`"
     );
-    Err(Report::new("ModulesNamespaceChanged", message).hint(hint).exit(Exit::Usage))
+    Err(Report::new("ModulesNamespaceChanged", message).hint(hint))
 }
 
 /// The modules that are not disabled by being absent from `platform.modules`: those that an operator with `--modules` has left

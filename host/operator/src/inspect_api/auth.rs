@@ -113,8 +113,7 @@ async fn impersonate(cluster: &Cluster, caller: User, headers: &HeaderMap) -> Re
             return Err(Report::new(
                 "BadImpersonation",
                 "one user and any groups can be impersonated, and nothing else",
-            )
-            .exit(Exit::Usage));
+            ));
         }
     };
     let access = Access { verb: "impersonate", ..Access::default() };

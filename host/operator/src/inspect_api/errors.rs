@@ -10,7 +10,6 @@ pub fn not_found(scope: &Scope) -> Report {
     Report::new(&format!("{kind}NotFound"), format!("there is no such {kind}"))
         .at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
         .hint(format!("barbless get {all} lists them"))
-        .exit(Exit::NotFound)
 }
 
 /// An error of the API server, for the user.

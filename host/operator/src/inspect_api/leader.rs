@@ -28,8 +28,7 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
     let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
         return Err(Report::new("RunNotFound", format!("there is no record of run {run}"))
-            .hint("is it of another namespace, or of a module? The leader has its own recent runs only; barbless runs lists them")
-            .exit(Exit::NotFound));
+            .hint("is it of another namespace, or of a module? The leader has its own recent runs only; barbless runs lists them"));
     }
     let (mut items, mut bytes) = (Vec::new(), 0);
     if query.view == View::Queues && query.scope == Scope::Modules {
@@ -41,8 +40,7 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
         bytes += Sum::of(&more).bytes;
         if bytes > ANSWER_BYTES {
             return Err(Report::new("AnswerTooLarge", format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))
-                .hint("ask for one application or one hook")
-                .exit(Exit::Usage));
+                .hint("ask for one application or one hook"));
         }
         items.extend(more);
     }
@@ -138,8 +136,7 @@ fn confirm_hook(shared: &Shared, ids: &[ApplicationId], hook: &str) -> Result<()
         return Ok(());
     }
     Err(Report::new(NO_SUCH_HOOK, format!("there is no hook '{hook}'"))
-        .hint(format!("the hooks are: {}", runs::some_of(known)))
-        .exit(Exit::NotFound))
+        .hint(format!("the hooks are: {}", runs::some_of(known))))
 }
 
 /// `main` and the parallel queues. Their errors can quote the secrets of any module.

@@ -138,9 +138,7 @@ impl Scope {
 }
 
 pub fn bad_name(bad: &BadName) -> Report {
-    Report::of("BadName", bad)
-        .hint("an application is named as NAME or NAMESPACE/NAME, a module as module/NAME")
-        .exit(Exit::Usage)
+    Report::of("BadName", bad).hint("an application is named as NAME or NAMESPACE/NAME, a module as module/NAME")
 }
 
 impl Query {
@@ -156,11 +154,7 @@ impl Query {
     }
 
     pub(super) fn parse(uri: &Uri) -> Result<Self, Report> {
-        let no_route = || {
-            Report::new("NoSuchRoute", "there is no such path")
-                .hint(format!("GET {ROOT} lists them"))
-                .exit(Exit::NotFound)
-        };
+        let no_route = || Report::new("NoSuchRoute", "there is no such path").hint(format!("GET {ROOT} lists them"));
         let one = |namespace, name| ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad));
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
         let (scope, view) = match segments[..] {
@@ -176,7 +170,7 @@ impl Query {
         let fits = |it: &View| it.as_str() == view && (scope.name().is_some() || !it.needs_name());
         let view = View::ALL.into_iter().find(fits).ok_or_else(no_route)?;
         let options = serde_urlencoded::from_str(uri.query().unwrap_or_default());
-        Ok(Self { scope, view, options: options.map_err(|error| Report::of("BadQuery", &error).exit(Exit::Usage))? })
+        Ok(Self { scope, view, options: options.map_err(|error| Report::of("BadQuery", &error))? })
     }
 }
 

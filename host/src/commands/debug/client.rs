@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response, StatusCode, header};
 use barbless_cluster::TrustStore;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use barbless_operator::inspect_api::errors::refusal;
 use barbless_operator::inspect_api::query::{ANSWER_BYTES, Query, decode_error};
 use barbless_operator::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
@@ -38,7 +38,6 @@ fn no_operator(namespace: &str, message: &str) -> Report {
     Report::new("OperatorNotFound", message)
         .at(format!("namespace {namespace}"))
         .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
-        .exit(Exit::NotFound)
 }
 
 pub(super) async fn ask(session: &Session<'_>, query: &Query) -> Result<Value, Report> {

@@ -3,7 +3,7 @@
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::format::MODULE;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use barbless_engine::setup;
 use barbless_operator::inspect_api::query::{Query, Scope, bad_name};
 use barbless_operator::inspect_api::status::Reader;
@@ -39,8 +39,7 @@ impl<'a> Session<'a> {
             text.split_once(['/', '.']).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
         if let Some(flag) = flag.filter(|flag| *flag != namespace) {
             return Err(Report::new("BadName", format!("'{text}' is not in the namespace '{flag}'"))
-                .hint("leave --namespace out")
-                .exit(Exit::Usage));
+                .hint("leave --namespace out"));
         }
         ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad))
     }
@@ -83,7 +82,6 @@ impl<'a> Session<'a> {
             tokio::time::timeout(limit, work).await.map_err(|_| {
                 Report::new("TimedOut", format!("there is no answer after {limit:?}"))
                     .hint("allow more with --request-timeout")
-                    .exit(Exit::TimedOut)
             })?
         }
     }

@@ -80,7 +80,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     };
     let (operated, lived) = tokio::join!(operating, living);
     let cut_short = || match args.once {
-        true => Err(Report::new("Interrupted", "stopped by the user").exit(Exit::Interrupted)),
+        true => Err(Report::new("Interrupted", "stopped by the user")),
         false => Ok(barbless_domain::leftovers::Leftovers::default()),
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
@@ -99,8 +99,7 @@ fn script(args: &Dev) -> Result<Script, Report> {
             "BadArguments",
             "settings, --name and --grants are for one package, and this is a platform",
         )
-        .hint("list ModuleConfigs among the objects of dev.yaml; try grants with barbless operator --config")
-        .exit(Exit::Usage));
+        .hint("list ModuleConfigs among the objects of dev.yaml; try grants with barbless operator --config"));
     }
     Ok(script)
 }

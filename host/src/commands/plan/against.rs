@@ -10,7 +10,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::settings_from::SettingsSource;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use barbless_engine::setup;
 use serde_json::Value;
 
@@ -142,8 +142,7 @@ fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
     let file = File::open(&path).map_err(|error| match error.kind() {
         std::io::ErrorKind::NotFound => Report::new("ClusterNotFound", "there is no development cluster")
             .at(place.clone())
-            .hint("make one with barbless dev PACKAGE --data-dir DIR")
-            .exit(Exit::NotFound),
+            .hint("make one with barbless dev PACKAGE --data-dir DIR"),
         _ => unusable(&error),
     })?;
     // As long as this lock is held, nobody can open the cluster and write to it.

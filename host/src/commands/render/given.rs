@@ -37,7 +37,7 @@ pub(super) fn settings(args: &Render) -> Result<Map<String, Value>, Report> {
             Value::Null => {}
             _ => {
                 let report = Report::new("BadSettings", "settings must be a map");
-                return Err(report.at(path.display().to_string()).exit(Exit::Usage));
+                return Err(report.at(path.display().to_string()));
             }
         }
     }

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use barbless_domain::package::document::{Document, join};
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use serde_json::Value;
 
 use super::case::Case;
@@ -56,7 +56,6 @@ fn cannot(file: &str) -> Report {
     Report::new("CannotRewrite", "the file cannot be changed without changing more than is meant")
         .at(file)
         .hint("write the cases in block style, each key on a line of its own, and without aliases")
-        .exit(Exit::Failed)
 }
 
 /// Lines of a file, the second bound excluded, and how what takes their place is written.
