@@ -19,6 +19,8 @@ mod migration;
 mod modules;
 mod operator;
 mod plan;
+mod reasons;
+mod reference;
 mod release;
 mod restart;
 mod runs;

@@ -217,6 +217,6 @@ fn all_that_is_named_is_exported(page: &str) {
         assert!(named.len() > 5 && named.is_subset(&exported), "{:?}", &named - &exported);
     }
     for name in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
-        assert!(include_str!("../../../docs/operating/observability.md").contains(&format!("`{name}`")), "{name}");
+        assert!(include_str!("../../../docs/reference/metrics.md").contains(&format!("`{name}`")), "{name}");
     }
 }
