@@ -10,11 +10,11 @@ use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE}
 use barbless_domain::run::LogLine;
 use tokio::sync::OnceCell;
 use wasmtime::Store;
-use wasmtime::component::{ComponentExportIndex, ComponentNamedList, HasSelf, Instance, Lift, Linker, Lower};
+use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 
-use crate::compile::Workshop;
+use crate::capability;
+use crate::compile::ComponentCompiler;
 use crate::config::Config;
-use crate::contract::barbless::hooks as wit;
 use crate::contract::{
     self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
     ProjectResults,
@@ -148,7 +148,7 @@ pub struct Sandbox(Arc<Inner>);
 struct Inner {
     machine: Arc<Machine>,
     limits: Arc<GuestLimits>,
-    workshop: Workshop,
+    workshop: ComponentCompiler,
     /// Linkers by the interfaces that they have; there are few combinations, and all share their functions.
     linkers: Mutex<HashMap<BTreeSet<Interface>, Arc<Linker<State>>>>,
     /// Lanes of the applications that components are linked for.
@@ -165,7 +165,8 @@ impl Sandbox {
     pub fn new(config: Config) -> Result<Self, SandboxError> {
         let machine = Arc::new(Machine::new(&config)?);
         let limits = Arc::new(config.limits);
-        let workshop = Workshop::new(machine.wasmtime().clone(), Arc::clone(&limits), config.compiler, config.cache)?;
+        let workshop =
+            ComponentCompiler::new(machine.wasmtime().clone(), Arc::clone(&limits), config.compiler, config.cache)?;
         let (linkers, lanes) = Default::default();
         Ok(Self(Arc::new(Inner { machine, limits, workshop, linkers, lanes, evaluator: OnceCell::new() })))
     }
@@ -248,12 +249,7 @@ impl Sandbox {
         if let Some(linker) = linkers.get(interfaces) {
             return Ok(Arc::clone(linker));
         }
-        let mut linker = Linker::new(self.0.machine.wasmtime());
-        wit::types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
-        for &interface in interfaces {
-            link(&mut linker, interface)?;
-        }
-        let linker = Arc::new(linker);
+        let linker = Arc::new(capability::linker(self.0.machine.wasmtime(), interfaces)?);
         linkers.insert(interfaces.clone(), Arc::clone(&linker));
         Ok(linker)
     }
@@ -307,25 +303,6 @@ impl Component {
             other => import.split_once('@').is_some_and(|(path, _)| path.ends_with(&format!("/{}", other.as_str()))),
         };
         self.0.imports.iter().find(named).map_or_else(|| interface.as_str().to_owned(), |import| shown(import, 256))
-    }
-}
-
-/// Adds what stands behind an interface. The match has no default, so that an interface without an implementation does
-/// not compile.
-fn link(linker: &mut Linker<State>, interface: Interface) -> wasmtime::Result<()> {
-    type Own = HasSelf<State>;
-    match interface {
-        Interface::PatchCollector => wit::patch_collector::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Snapshots => wit::snapshots::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Values => wit::values::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Settings => wit::settings::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Instance => wit::instance::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Log => wit::log::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Metrics => wit::metrics::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Clock => wit::clock::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Random => wit::random::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Review => wit::review::add_to_linker::<State, Own>(linker, |state| state),
-        Interface::Wasi => wasmtime_wasi::p2::add_to_linker_async(linker),
     }
 }
 

@@ -11,12 +11,13 @@ use serde_json::Value;
 
 use super::children;
 
-/// Steps of an expression whose variables are these documents.
-pub(super) fn steps(expression: &IdedExpr, documents: &[(&str, &Value)]) -> u64 {
-    let scopes = documents.iter().map(|(name, value)| ((*name).to_owned(), Size::of(vec![*value]))).collect::<Vec<_>>();
-    // Each is copied once, to be a variable.
-    let copies = scopes.iter().fold(0, |sum: u64, (_, size)| sum.saturating_add(size.weight));
-    Estimate { scopes }.expression(expression).steps.saturating_add(copies)
+/// Steps of an expression whose variables are these documents. A step is the copy of a quarter of a node.
+///
+/// The estimate follows the sizes of values, not the values, so it is too low for `lists.range(n)`. A call of a function in
+/// `unbounded` costs `u64::MAX`.
+pub fn steps(expression: &IdedExpr, documents: &[(&str, &Value)], unbounded: &[&str]) -> u64 {
+    let scopes = documents.iter().map(|(name, value)| ((*name).to_owned(), Size::of(vec![*value]))).collect();
+    Estimate { scopes, unbounded }.expression(expression).steps
 }
 
 /// Upper bounds of what an expression gives and takes.
@@ -46,6 +47,7 @@ impl<'v> Size<'v> {
 
 struct Estimate<'v> {
     scopes: Vec<(String, Size<'v>)>,
+    unbounded: &'v [&'v str],
 }
 
 impl<'v> Estimate<'v> {
@@ -68,13 +70,14 @@ impl<'v> Estimate<'v> {
             Expr::Select(select) => {
                 let operand = self.expression(&select.operand);
                 let mut size = match operand.nodes {
-                    Some(nodes) => {
-                        // Declared fields are called by their escaped names, so those are followed by their shape.
-                        let field = |node: &&'v Value| node.get(&select.field);
-                        let found = nodes.iter().filter_map(field).collect::<Vec<_>>();
-                        if found.is_empty() && select.field.contains("__") { Size::of(nodes) } else { Size::of(found) }
+                    // An escaped name, such as `a__dash__b`, is not a key of the document; its object bounds it.
+                    Some(nodes)
+                        if !select.field.contains("__")
+                            || nodes.iter().any(|node| node.get(&select.field).is_some()) =>
+                    {
+                        Size::of(nodes.iter().filter_map(|node| node.get(&select.field)).collect())
                     }
-                    None => Size::new(operand.weight, operand.length, 0),
+                    _ => Size::new(operand.weight, operand.length, 0),
                 };
                 size.steps = operand.steps.saturating_add(size.weight).saturating_add(1);
                 size
@@ -122,8 +125,8 @@ impl<'v> Estimate<'v> {
         self.scopes.truncate(depth);
         let weight = initial.weight.saturating_add(rounds.saturating_mul(added.weight));
         let length = initial.length.saturating_add(rounds).max(added.length);
-        // The accumulator may be copied in each round.
-        let copied = if matches!(comprehension.accu_init.expr, Expr::List(_) | Expr::Map(_)) { weight } else { 1 };
+        // The accumulator may be copied in each round; on average it has half its size.
+        let copied = if matches!(comprehension.accu_init.expr, Expr::List(_) | Expr::Map(_)) { weight / 2 } else { 1 };
         let round = added.steps.saturating_add(condition.steps).saturating_add(copied).saturating_add(1);
         let steps = range.steps.saturating_add(range.weight).saturating_add(initial.steps);
         Size::new(weight, length, steps.saturating_add(rounds.saturating_mul(round)))
@@ -132,18 +135,20 @@ impl<'v> Estimate<'v> {
     fn call(&mut self, call: &CallExpr) -> Size<'v> {
         let arguments = call.target.as_deref().into_iter().chain(&call.args);
         let arguments = arguments.map(|argument| self.expression(argument)).collect::<Vec<_>>();
-        let total = |take: fn(&Size<'v>) -> u64| arguments.iter().map(take).fold(1, u64::saturating_add);
-        let (sum, lengths, steps) = (total(|a| a.weight), total(|a| a.length), total(|a| a.steps));
+        let total = |start, take: fn(&Size<'v>) -> u64| arguments.iter().map(take).fold(start, u64::saturating_add);
+        let (sum, lengths, steps) = (total(1, |a| a.weight), total(0, |a| a.length), total(1, |a| a.steps));
         // In bytes, of which eight weigh as much as one step.
         let product = arguments.iter().fold(8_u64, |all, a| all.saturating_mul(a.weight.saturating_mul(8).max(1)));
         let (weight, length, work) = match call.func_name.as_str() {
+            name if self.unbounded.contains(&name) => (u64::MAX, u64::MAX, u64::MAX),
             "_==_" | "_!=_" | "_<_" | "_<=_" | "_>_" | "_>=_" | "_&&_" | "_||_" | "!_" | "size" | "startsWith"
             | "endsWith" | "int" | "uint" | "double" | "bool" | "type" | "quantity" | "isQuantity" | "timestamp"
-            | "duration" | "hasValue" => (8, 0, sum),
+            | "duration" | "hasValue" => (4, 0, sum),
             "contains" => (4, 0, product),
             "@in" | "_in_" | "in" => (4, 0, sum.saturating_mul(2)),
             // A pattern is compiled each time.
-            "matches" | "find" => (sum, 0, product.saturating_add(10_000)),
+            "matches" => (4, 0, product.saturating_add(10_000)),
+            "find" => (sum, 0, product.saturating_add(10_000)),
             "_?_:_" => {
                 let branches = arguments.get(1..).unwrap_or_default();
                 let largest = |take: fn(&Size<'v>) -> u64| branches.iter().map(take).max().unwrap_or(1);
@@ -178,7 +183,8 @@ fn leaf(bytes: usize) -> u64 {
     (bytes as u64 / 8).saturating_add(4)
 }
 
-fn weight(value: &Value) -> u64 {
+/// Steps to copy a document.
+pub fn weight(value: &Value) -> u64 {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => leaf(0),
         Value::String(text) => leaf(text.len()),
