@@ -94,7 +94,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args))).await;
     let document = planned.unwrap_or_else(|_| {
         let message = format!("planning did not finish within {:?}", args.timeout);
-        Err(Report::new("TimedOut", message).hint("increase --timeout").exit(Exit::TimedOut))
+        Err(Report::new("TimedOut", message).hint("increase --timeout"))
     })?;
     output::document(args.output, &document, || text::print(&document, coloured()))?;
     match document.problems.first() {

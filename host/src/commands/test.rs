@@ -86,7 +86,7 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
                 "write some, or create one from a run: barbless replay RUN --save-fixture FILE",
             ),
         };
-        return Err(Report::new("NoTests", message).at(folder).hint(hint).exit(Exit::NotFound));
+        return Err(Report::new("NoTests", message).at(folder).hint(hint));
     }
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;

@@ -27,12 +27,10 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
     let run = query.options.run.filter(|_| of_runs);
     let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
-        return Err(Report::new("RunNotFound", format!("there is no record of run {run}"))
-            .hint(
-                "does it belong to another namespace, or to a module? The leader keeps only its own recent runs; \
+        return Err(Report::new("RunNotFound", format!("there is no record of run {run}")).hint(
+            "does it belong to another namespace, or to a module? The leader keeps only its own recent runs; \
                  barbless runs lists them",
-            )
-            .exit(Exit::NotFound));
+        ));
     }
     let (mut items, mut bytes) = (Vec::new(), 0);
     if query.view == View::Queues && query.scope == Scope::Modules {
@@ -44,8 +42,7 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
         bytes += Sum::of(&more).bytes;
         if bytes > ANSWER_BYTES {
             return Err(Report::new("AnswerTooLarge", format!("the response exceeds {} MiB", ANSWER_BYTES >> 20))
-                .hint("select one application or one hook")
-                .exit(Exit::Usage));
+                .hint("select one application or one hook"));
         }
         items.extend(more);
     }
@@ -141,8 +138,7 @@ fn confirm_hook(shared: &Shared, ids: &[ApplicationId], hook: &str) -> Result<()
         return Ok(());
     }
     Err(Report::new(NO_SUCH_HOOK, format!("there is no hook '{hook}'"))
-        .hint(format!("the hooks are: {}", runs::some_of(known)))
-        .exit(Exit::NotFound))
+        .hint(format!("the hooks are: {}", runs::some_of(known))))
 }
 
 /// `main` and the parallel queues. Their errors can quote the secrets of any module.
