@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless::cli::Cli;
 use barbless::report::Exit;
 use barbless_domain::metrics::Metrics;
-use barbless_domain::reason::{AREAS, ExitClass, Reason};
+use barbless_domain::reason::{AREAS, ExitClass};
 use barbless_domain::run::{Measurement, MetricKind, RunRecord};
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use serde_json::{Value, json};
@@ -56,7 +56,7 @@ fn code_spans(words: impl IntoIterator<Item = impl std::fmt::Display>) -> String
 /// A description as a sentence, followed by the values that are allowed.
 fn described(description: &str, values: &str) -> String {
     let stop = if description.is_empty() || description.ends_with('.') { "" } else { "." };
-    if values.is_empty() { format!("{description}{stop}") } else { format!("{description}{stop} One of {values}.") }
+    if values.is_empty() { format!("{description}{stop}") } else { format!("{description}{stop} Values: {values}.") }
 }
 
 const ERROR_FORMAT: &str = "\
@@ -100,18 +100,19 @@ fn errors() {
         (Exit::Interrupted, "Interrupted by the user."),
     ];
     let exits = table(["Exit code", "Meaning"], exits.map(|(exit, it)| [exit.code().to_string(), it.to_owned()]));
-    let row = |reason: &Reason| {
-        let exit = match (Exit::from(reason.exit).code(), reason.exit_exception) {
-            (code, Some(exception)) => format!("{code}; {exception}"),
-            _ if reason.exit == ExitClass::Failed => String::new(),
-            (code, None) => code.to_string(),
-        };
-        [format!("`{}`", reason.code), reason.meaning.to_owned(), reason.remedy.unwrap_or_default().to_owned(), exit]
-    };
     let mut blocks = vec![ERROR_FORMAT.to_owned(), exits, EXIT_RULES.to_owned()];
     for area in AREAS {
+        let all_exit_1 = area.reasons.iter().all(|it| it.exit == ExitClass::Failed && it.exit_exception.is_none());
+        let rows = area.reasons.iter().map(|it| {
+            let exit = match (Exit::from(it.exit).code(), it.exit_exception) {
+                _ if all_exit_1 => String::new(),
+                (code, Some(exception)) => format!("{code} ({exception})"),
+                (code, None) => code.to_string(),
+            };
+            [format!("`{}`", it.code), it.meaning.to_owned(), it.remedy.unwrap_or_default().to_owned(), exit]
+        });
         blocks.push(format!("## {}", area.title));
-        blocks.push(table(["Code", "Meaning", "What to do", "Exit code"], area.reasons.iter().map(row)));
+        blocks.push(table(["Code", "Meaning", "What to do", "Exit code"], rows));
     }
     check("errors.md", &blocks);
 }
