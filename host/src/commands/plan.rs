@@ -9,7 +9,7 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
+use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::queue::Time;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
