@@ -5,7 +5,7 @@
 //!
 //! A real server is asked through a [`Relay`], which gives it the journal and the faults of the development cluster.
 //!
-//! With `BARBLESS_FAULTS=7` and a chosen target (`devcluster` or `real`) there is bad weather of seed 7 between the program and
+//! With `BARBLESS_FAULTS=7` and a chosen target (`devcluster` or `real`) there are faults of seed 7 between the program and
 //! the API: requests are delayed, refused and cut off, and answers are lost. What a test asks for itself comes through. At the end of a test every write that was not
 //! heard of must have been made once.
 
@@ -20,12 +20,12 @@ use std::sync::{Arc, Mutex};
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
-use barbless_devcluster::{Config, DevCluster, Fault, Odds, Relay, Request, Weather};
+use barbless_devcluster::{Config, DevCluster, Fault, FaultInjector, FaultRates, Relay, Request};
 use envtest::{Alone, ControlPlane};
 
 /// The variable that chooses the target.
 pub(crate) const TARGET: &str = "BARBLESS_TARGET";
-/// The variable with the seed of the weather.
+/// The variable with the seed of the faults.
 pub(crate) const FAULTS: &str = "BARBLESS_FAULTS";
 /// Names the log of a pass, to which its scenarios append lines. Such a process ends when its input does, so that it does
 /// not outlive the runner.
@@ -97,17 +97,17 @@ impl Target {
         }
     }
 
-    /// An API as the program sees it: through the weather, if there is any.
+    /// An API as the program sees it: through the fault injector, if there is one.
     pub(crate) fn seen_by_the_program(&self, router: axum::Router) -> axum::Router {
-        match &self.scenario.weather {
-            Some(weather) => weather.over(router),
+        match &self.scenario.injector {
+            Some(injector) => injector.over(router),
             None => router,
         }
     }
 
-    /// Whether there is bad weather.
+    /// Whether faults are injected.
     pub(crate) fn has_faults(&self) -> bool {
-        self.scenario.weather.is_some()
+        self.scenario.injector.is_some()
     }
 
     /// A client whose namespace is that of the test.
@@ -184,7 +184,7 @@ struct Scenario {
     namespace: String,
     plane: Option<&'static ControlPlane>,
     alone: Mutex<Option<Alone>>,
-    weather: Option<Weather>,
+    injector: Option<FaultInjector>,
 }
 
 fn log() -> Option<PathBuf> {
@@ -202,16 +202,17 @@ impl Scenario {
             append(&log, &format!("{BEGAN}{name}"));
         }
         let is_chosen = std::env::var_os(TARGET).is_some();
-        let weather = seed().filter(|_| is_chosen).map(|seed| Weather::new(seed ^ number_of(&name), Odds::default()));
-        Arc::new(Self { name, namespace, plane, alone: Mutex::default(), weather })
+        let injector =
+            seed().filter(|_| is_chosen).map(|seed| FaultInjector::new(seed ^ number_of(&name), FaultRates::default()));
+        Arc::new(Self { name, namespace, plane, alone: Mutex::default(), injector })
     }
 }
 
 impl Drop for Scenario {
     fn drop(&mut self) {
-        if let (Some(weather), Some(seed)) = (&self.weather, seed()) {
+        if let (Some(injector), Some(seed)) = (&self.injector, seed()) {
             // Not a panic: this may be dropped on a thread whose panic the harness does not see.
-            for write in weather.made_twice() {
+            for write in injector.made_twice() {
                 let line = format!("{TWICE}{} (seed {seed}): {write}", self.name);
                 match log() {
                     Some(log) => append(&log, &line),
@@ -219,7 +220,7 @@ impl Drop for Scenario {
                 }
             }
             if std::thread::panicking() {
-                let struck = weather.struck().iter().map(|struck| format!("  {struck}\n")).collect::<String>();
+                let struck = injector.struck().iter().map(|struck| format!("  {struck}\n")).collect::<String>();
                 let said = format!("{FAULTS}={seed} went before, with these faults:\n{struck}");
                 let _ = std::io::Write::write_all(&mut std::io::stderr(), said.as_bytes());
             }
@@ -234,13 +235,13 @@ impl Drop for Scenario {
     }
 }
 
-/// The seed of the weather, if one is given.
+/// The seed of the faults, if one is given.
 pub(crate) fn seed() -> Option<u64> {
     let seed = std::env::var(FAULTS).ok()?;
     Some(seed.parse().unwrap_or_else(|_| panic!("{FAULTS} is no number: {seed:?}")))
 }
 
-/// A number for a test, so that each has weather of its own, which is the same when it runs alone.
+/// A number for a test, so that each has its own faults, which are the same when it runs alone.
 fn number_of(name: &str) -> u64 {
     name.bytes().fold(0xCBF2_9CE4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3))
 }

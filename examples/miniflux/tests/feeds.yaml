@@ -32,7 +32,7 @@ cases:
             - {source: cooking, title: soups, url: "https://soups.example.com/rss"}
             - {source: science, title: planets, url: "https://planets.example.com/feed.xml"}
       logs:
-        - "left out: the value is no http address config_map=science key=notes"
+        - "skipped: the value is not an HTTP URL config_map=science key=notes"
         - changed=science
       metrics:
         - {name: feeds, value: 2}

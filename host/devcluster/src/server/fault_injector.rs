@@ -199,7 +199,7 @@ struct Kept {
 
 impl std::fmt::Debug for FaultInjector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Weather").field("seed", &self.0.seed).field("odds", &self.0.odds).finish_non_exhaustive()
+        f.debug_struct("FaultInjector").field("seed", &self.0.seed).field("rates", &self.0.odds).finish_non_exhaustive()
     }
 }
 

@@ -121,7 +121,7 @@ fn feeds(ctx: &mut Context) -> Result<()> {
             if url.starts_with("https://") || url.starts_with("http://") {
                 feeds.push(Feed { source: map.name(), title, url });
             } else {
-                log::warn!(config_map = map.name(), key = title, "left out: the value is no http address");
+                log::warn!(config_map = map.name(), key = title, "skipped: the value is not an HTTP URL");
             }
         }
     }
