@@ -97,8 +97,8 @@ fn input(archive: &Archive, record: &RunRecord) -> Result<Arc<RunInput>, Report>
     let input = archive.input(record).map_err(|error| runs::report(&error))?;
     input.map(Arc::new).ok_or_else(|| {
         Report::new("InputNotKept", format!("the inputs of run {} are not kept", record.id)).hint(format!(
-            "inputs of more than{}MiB are not kept,and those of the oldest runs make room for newer ones:barbless\
-                 runs -o wide says which runs can be replayed; a filter on the bindings makes snapshots smaller",
+            "inputs of more than {} MiB are not kept, and the oldest are deleted to make room; `barbless runs -o wide` \
+             shows which runs can be replayed. A filter on the bindings makes snapshots smaller",
             RECORD_INPUT_BYTES / 1024 / 1024
         ))
     })

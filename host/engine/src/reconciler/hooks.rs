@@ -44,7 +44,7 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
         () = stop.token.cancelled() => {
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             let end = RunEnd::Cancelled { why: stop.why().to_owned() };
-        let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
+            let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
             let record = record(context, kept, &input, outline, end, outcome, Results::new());
             context.notice(Notice::Ran(record));
             return Answer::Cancelled;
