@@ -1,11 +1,11 @@
 //! `wasi:*` with nothing behind it, for guests of languages that cannot be built without.
 //!
 //! No files, no sockets, no names, no environment, no arguments, an empty standard input. Standard output and error
-//! become log lines. The wall clock stands at the moment of the run; the monotonic clock begins at zero and advances in
-//! real time, so that a guest can wait, within the limits of its call. Random numbers come from the seed of the run.
+//! become log lines. The wall clock stands at the time of the run, the monotonic clock is a counter, and random numbers
+//! come from the seed of the run.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::LogLevel;
@@ -16,25 +16,34 @@ use tokio::io::AsyncWrite;
 use wasmtime::component::ResourceTable;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
-use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
+use wasmtime_wasi::{HostWallClock, WasiCtx, WasiCtxView, WasiView};
 
 use super::Capability;
 use super::log::Log;
 use crate::state::{Access, State};
+use monotonic::MonotonicClock;
+
+mod monotonic;
 
 /// Bytes of one answer of a random function.
 const RANDOM_MAX: u64 = 4096;
 /// Bytes that a guest may write to a stream at once.
 const WRITE_MAX: usize = 64 * 1024;
 
-pub(super) const CAPABILITY: Capability =
-    Capability { link: wasmtime_wasi::p2::add_to_linker_async, record: |_, _| {} };
+pub(super) const CAPABILITY: Capability = Capability {
+    link: |linker| {
+        wasmtime_wasi::p2::add_to_linker_async(linker)?;
+        monotonic::link(linker)
+    },
+    record: |_, _| {},
+};
 
 /// What WASI needs for one call; made when the guest asks for it first.
 pub(crate) struct Wasi {
     context: WasiCtx,
     table: ResourceTable,
     streams: [Stream; 2],
+    clock: MonotonicClock,
 }
 
 impl Wasi {
@@ -55,7 +64,6 @@ impl Wasi {
             .stdout(stdout)
             .stderr(stderr)
             .wall_clock(Standing(Duration::from_millis(now_unix_ms)))
-            .monotonic_clock(FromZero(Instant::now()))
             .secure_random(random(1))
             .insecure_random(random(2))
             .insecure_random_seed(u128::from_le_bytes(hash))
@@ -66,7 +74,7 @@ impl Wasi {
             .build();
         let mut table = ResourceTable::new();
         table.set_max_capacity(usize::try_from(limits.handles).unwrap_or(usize::MAX));
-        Self { context, table, streams }
+        Self { context, table, streams, clock: MonotonicClock::default() }
     }
 
     /// Ends lines that were begun.
@@ -77,16 +85,22 @@ impl Wasi {
     }
 }
 
-impl WasiView for State {
-    fn ctx(&mut self) -> WasiCtxView<'_> {
+impl State {
+    fn wasi(&mut self) -> &mut Wasi {
         let (access, log, limits) = (&self.access, &self.log, &self.limits);
-        let wasi = self.wasi.get_or_insert_with(|| {
+        self.wasi.get_or_insert_with(|| {
             let (now, seed) = match access {
                 Access::Run(input) => (input.now_unix_ms, input.seed),
                 Access::Instance(_) | Access::Log => (0, [0; 32]),
             };
             Box::new(Wasi::new(now, seed, log, limits))
-        });
+        })
+    }
+}
+
+impl WasiView for State {
+    fn ctx(&mut self) -> WasiCtxView<'_> {
+        let wasi = self.wasi();
         WasiCtxView { ctx: &mut wasi.context, table: &mut wasi.table }
     }
 }
@@ -101,19 +115,6 @@ impl HostWallClock for Standing {
 
     fn now(&self) -> Duration {
         self.0
-    }
-}
-
-/// A clock that began with the call.
-struct FromZero(Instant);
-
-impl HostMonotonicClock for FromZero {
-    fn resolution(&self) -> u64 {
-        1
-    }
-
-    fn now(&self) -> u64 {
-        u64::try_from(self.0.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 }
 

@@ -66,6 +66,10 @@ const IMPORTS: &[(&str, &str, &str, &str)] = &[
     ("directories", "wasi:filesystem/preopens@0.2.3", "get-directories", "(param i32)"),
     ("wall_now", "wasi:clocks/wall-clock@0.2.3", "now", "(param i32)"),
     ("after", "wasi:clocks/monotonic-clock@0.2.3", "subscribe-duration", "(param i64) (result i32)"),
+    ("timer_at", "wasi:clocks/monotonic-clock@0.2.3", "subscribe-instant", "(param i64) (result i32)"),
+    ("elapsed", "wasi:clocks/monotonic-clock@0.2.3", "now", "(result i64)"),
+    ("poll", "wasi:io/poll@0.2.3", "poll", "(param i32 i32 i32)"),
+    ("is_ready", "wasi:io/poll@0.2.3", "[method]pollable.ready", "(param i32) (result i32)"),
     ("block", "wasi:io/poll@0.2.3", "[method]pollable.block", "(param i32)"),
     ("wasi_u64", "wasi:random/random@0.2.3", "get-random-u64", "(result i64)"),
     ("wasi_bytes", "wasi:random/random@0.2.3", "get-random-bytes", "(param i64 i32)"),
@@ -89,7 +93,10 @@ world wasi-hook {
 
 package wasi:io@0.2.3 {
     interface error { resource error; }
-    interface poll { resource pollable { block: func(); } }
+    interface poll {
+        resource pollable { block: func(); ready: func() -> bool; }
+        poll: func(in: list<borrow<pollable>>) -> list<u32>;
+    }
     interface streams {
         use error.{error};
         variant stream-error { last-operation-failed(error), closed }
@@ -123,7 +130,9 @@ package wasi:clocks@0.2.3 {
     }
     interface monotonic-clock {
         use wasi:io/poll@0.2.3.{pollable};
+        now: func() -> u64;
         subscribe-duration: func(when: u64) -> pollable;
+        subscribe-instant: func(when: u64) -> pollable;
     }
 }
 package wasi:random@0.2.3 {

@@ -93,6 +93,39 @@ fn a_sleep_cannot_outlast_the_run() {
     assert_eq!(run(&short).end, RunEnd::Ok);
 }
 
+/// Runs a body, and returns the 64-bit number that it leaves.
+fn number(body: &str) -> f64 {
+    let body = format!("{{n}} {body} f64.convert_i64_u i32.const 0 i32.const 0 call $gauge");
+    let outcome = run(&Guest::run(&body).wasi().text("n", "n"));
+    assert_eq!(outcome.end, RunEnd::Ok);
+    outcome.metrics[0].value
+}
+
+#[test]
+fn the_monotonic_clock_counts_readings_and_sleeps() {
+    assert_eq!(number("call $elapsed"), 1_000.0);
+    assert_eq!(number("call $elapsed drop call $elapsed"), 2_000.0);
+    assert_eq!(number("(call $block (call $after (i64.const 3000000))) call $elapsed"), 3_002_000.0);
+    assert_eq!(number("(call $block (call $timer_at (i64.const 3000000))) call $elapsed"), 3_001_000.0);
+    let busy_wait = "(local.set $i (call $timer_at (i64.const 50000)))
+        (loop $l (br_if $l (i32.eqz (call $is_ready (local.get $i))))) call $elapsed";
+    assert_eq!(number(busy_wait), 51_000.0);
+}
+
+#[test]
+fn of_several_timers_only_the_first_expires() {
+    // All three are due within one tick of the host's timer.
+    let poll = "(i32.store (i32.const 64) (call $timer_at (i64.const 300000)))
+        (i32.store (i32.const 68) (call $timer_at (i64.const 100000)))
+        (i32.store (i32.const 72) (call $timer_at (i64.const 200000)))
+        (call $poll (i32.const 64) (i32.const 3) (i32.const 80))";
+    assert_eq!(number(&format!("{poll} (i64.load32_u (i32.const 84))")), 1.0, "how many are ready");
+    assert_eq!(number(&format!("{poll} (i64.load32_u (i32.load (i32.const 80)))")), 1.0, "which one");
+    assert_eq!(number(&format!("{poll} call $elapsed")), 101_000.0);
+    let then_the_last = "(call $block (i32.load (i32.const 64))) call $elapsed";
+    assert_eq!(number(&format!("{poll} {then_the_last}")), 301_000.0);
+}
+
 #[test]
 fn an_exit_is_a_trap_of_the_guest() {
     let outcome = run(&Guest::run("i32.const 1 call $wasi_exit").wasi());
