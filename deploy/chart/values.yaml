@@ -18,6 +18,8 @@ config:
   platform: {}
   # What packages may do (docs/operating/grants.md). Without a grant, hooks have no access to the cluster.
   grants: []
+  # Limits of hooks and their compiler, such as {memory: 128Mi, cpuTime: 30s} (docs/reference/limits.md).
+  limits: {}
   # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval
   # (docs/operating/deletion.md).
   unattendedDeletion: false

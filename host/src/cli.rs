@@ -156,6 +156,9 @@ pub struct Dev {
     /// Custom health checks.
     #[command(flatten)]
     pub health: HealthChecks,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }
 
 /// `barbless devcluster`
@@ -360,6 +363,9 @@ pub struct Plan {
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }
 
 /// `barbless inspect`
@@ -373,6 +379,9 @@ pub struct Inspect {
     /// Do not run the component, even to list its hooks: show only the metadata in the file.
     #[arg(long)]
     pub no_run: bool,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }
 
 /// A moment in RFC 3339.

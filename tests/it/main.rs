@@ -15,6 +15,7 @@ mod health;
 mod hooks;
 mod hostile;
 mod life;
+mod limits;
 mod metrics;
 mod migration;
 mod modules;

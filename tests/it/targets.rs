@@ -20,6 +20,7 @@ const SCENARIOS: &[&str] = &[
     "hooks::",
     "hostile::",
     "life::",
+    "limits::",
     "metrics::",
     "migration::",
     "modules::",

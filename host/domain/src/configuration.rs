@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::dns_label;
+use crate::limits::LimitOverrides;
 use crate::package::Problem;
 use crate::package::document::{Document, join};
 use crate::requirement::{AbsentModules, Platform};
@@ -27,7 +28,8 @@ pub struct Configuration {
     pub platform: Platform,
     /// PVCs, Namespaces and CRDs are deleted without approval.
     pub unattended_deletion: bool,
-    grants: Vec<Rule>,
+    limits: LimitOverrides,
+    grants: Vec<(Rule, LimitOverrides)>,
     /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
     removed_modules: Option<BTreeSet<String>>,
 }
@@ -41,6 +43,8 @@ pub struct Trust {
     across_namespaces: bool,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
+    default_limits: LimitOverrides,
+    granted_limits: LimitOverrides,
     /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
     /// an application, and for a module in that of the operator.
     pub service_account: Option<String>,
@@ -58,6 +62,12 @@ impl Trust {
         }
         grant
     }
+
+    /// The limits of the application's hooks. Flags win over the configuration's `limits`, and the grant over both.
+    #[must_use]
+    pub fn limits(&self, flags: &LimitOverrides) -> LimitOverrides {
+        LimitOverrides::merged([&self.default_limits, flags, &self.granted_limits])
+    }
 }
 
 #[derive(Deserialize)]
@@ -68,6 +78,7 @@ struct File {
     platform: Option<Value>,
     grants: Option<Vec<Value>>,
     unattended_deletion: Option<Value>,
+    limits: Option<Value>,
 }
 
 #[derive(Default, Deserialize)]
@@ -93,6 +104,7 @@ struct Rule {
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     service_account: Option<String>,
+    limits: Option<Value>,
 }
 
 impl Configuration {
@@ -120,6 +132,7 @@ impl Configuration {
             Platform { deckhouse_version, modules: modules.collect(), values: section.values, ..Platform::default() };
         let unattended_deletion =
             file.unattended_deletion.and_then(|it| reading.part("/unattendedDeletion", &it)).unwrap_or(false);
+        let limits = reading.limits("/limits", file.limits.as_ref());
         let mut grants = Vec::new();
         for (index, rule) in file.grants.iter().flatten().enumerate() {
             let Some(rule) = reading.part::<Rule>(&format!("/grants/{index}"), rule) else { continue };
@@ -134,10 +147,11 @@ impl Configuration {
                      their own";
                 reading.refuse(&format!("/grants/{index}/modules"), &why);
             }
-            grants.push(rule);
+            let limits = reading.limits(&format!("/grants/{index}/limits"), rule.limits.as_ref());
+            grants.push((rule, limits));
         }
         if reading.problems.is_empty() {
-            Ok(Self { platform, unattended_deletion, grants, removed_modules })
+            Ok(Self { platform, unattended_deletion, limits, grants, removed_modules })
         } else {
             Err(reading.problems)
         }
@@ -174,17 +188,19 @@ impl Configuration {
         self.first(|rule| any(&rule.modules, name))
     }
 
-    fn first(&self, matches: impl Fn(&&Rule) -> bool) -> Trust {
-        let Some(Rule { as_requested, permissions, interfaces, service_account, modules, .. }) =
-            self.grants.iter().find(matches).cloned()
-        else {
-            return Trust::default();
+    fn first(&self, matches: impl Fn(&Rule) -> bool) -> Trust {
+        let default_limits = self.limits.clone();
+        let Some((rule, granted_limits)) = self.grants.iter().find(|(rule, _)| matches(rule)).cloned() else {
+            return Trust { default_limits, ..Trust::default() };
         };
+        let Rule { as_requested, permissions, interfaces, service_account, modules, .. } = rule;
         Trust {
             as_requested,
             across_namespaces: as_requested && !modules.is_empty(),
             permissions,
             interfaces,
+            default_limits,
+            granted_limits,
             service_account,
         }
     }
@@ -204,10 +220,23 @@ impl Reading<'_> {
         T::deserialize(value).map_err(|error| self.refuse(pointer, &error)).ok()
     }
 
+    fn limits(&mut self, pointer: &str, section: Option<&Value>) -> LimitOverrides {
+        let section: Map<String, Value> = section.and_then(|it| self.part(pointer, it)).unwrap_or_default();
+        let limits = section.iter().filter_map(|(key, value)| {
+            // Helm writes a million as `1e+06`.
+            let text = value.as_f64().map(|it| it.to_string()).or_else(|| value.as_str().map(str::to_owned));
+            let limit = LimitOverrides::parse(key, &text.unwrap_or_default());
+            let problem = |why| self.document.problem("BadConfiguration", &join(pointer, key), why);
+            limit.map_err(|why| self.problems.push(problem(why).hint("see docs/reference/limits.md"))).ok()
+        });
+        LimitOverrides::merged(&limits.collect::<Vec<_>>())
+    }
+
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
         let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
         self.problems.push(problem.hint(format!(
-            "the file has `kind: {KIND}`, `platform`, `grants` and `unattendedDeletion`: see docs/operating/operator.md"
+            "the file has `kind: {KIND}`, `platform`, `grants`, `limits` and `unattendedDeletion`: see \
+             docs/operating/operator.md"
         )));
     }
 }

@@ -7,7 +7,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What one run of a guest may use. The `barbless` program always uses the defaults.
+mod overrides;
+
+pub use overrides::{Limit, LimitOverrides};
+
+/// What one run of a guest may use. [`LimitOverrides`] changes those that an administrator can set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub struct GuestLimits {

@@ -1,6 +1,33 @@
-//! Value parsers for flags.
+//! Flags and value parsers that several commands share.
 
 use std::time::Duration;
+
+use barbless_domain::limits::LimitOverrides;
+
+// No doc comment: clap would make it the description of the commands that include this.
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
+pub struct Limits {
+    /// Set a limit of hooks or their compiler, such as `memory=256Mi` or `cpuTime=30s`; docs/reference/limits.md lists
+    /// the keys.
+    #[arg(long, env = "BARBLESS_LIMITS", value_name = "KEY=VALUE", value_delimiter = ',', value_parser = limit)]
+    limit: Vec<LimitOverrides>,
+}
+
+impl Limits {
+    /// The limits that were set.
+    #[must_use]
+    pub fn overrides(&self) -> LimitOverrides {
+        LimitOverrides::merged(&self.limit)
+    }
+}
+
+fn limit(text: &str) -> Result<LimitOverrides, String> {
+    match text.trim().split_once('=') {
+        Some((key, value)) => LimitOverrides::parse(key, value),
+        None if text.trim().is_empty() => Ok(LimitOverrides::default()),
+        None => Err("expected KEY=VALUE, such as memory=256Mi".to_owned()),
+    }
+}
 
 /// A Go duration such as `1m30s`, or a whole number of seconds.
 pub fn duration(text: &str) -> Result<Duration, String> {

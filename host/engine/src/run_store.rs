@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use barbless_domain::error::is_out_of_space;
-use barbless_domain::limits::{RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
+use barbless_domain::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::package::Package;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
@@ -362,7 +362,17 @@ impl RunLog {
     /// Keeps a record and gives it its id, and keeps what a replay needs: on disk if there is one, and in memory as long
     /// as it is small. Does not wait for the disk. The second part says if it could not be handed to the disk; it is kept
     /// in memory then.
-    pub fn add(&self, mut record: RunRecord, inputs: Option<Inputs>) -> (Arc<RunRecord>, Result<(), RunsError>) {
+    pub fn add(&self, record: RunRecord, inputs: Option<Inputs>) -> (Arc<RunRecord>, Result<(), RunsError>) {
+        self.add_with_limits(record, inputs, LimitOverrides::default())
+    }
+
+    /// The same for a run with other limits than the defaults. They are stored with its input, for replay.
+    pub fn add_with_limits(
+        &self,
+        mut record: RunRecord,
+        inputs: Option<Inputs>,
+        limits: LimitOverrides,
+    ) -> (Arc<RunRecord>, Result<(), RunsError>) {
         record.id = self.state().next_id();
         let record = Arc::new(record);
         let text = match serde_json::to_vec(&*record) {
@@ -390,6 +400,7 @@ impl RunLog {
             outline: record.input.clone(),
             component: record.component.clone(),
             inputs,
+            limits,
         };
         let handed = self.hand_over(Some(new), &dropped);
         (record, handed)

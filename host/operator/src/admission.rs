@@ -21,7 +21,7 @@ use barbless_engine::process::blocking;
 use barbless_engine::reconciler::library::{Compiled, Loan};
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{chain, failure_of, printable};
-use barbless_sandbox::{Verdict, World};
+use barbless_sandbox::{Sandbox, Verdict, World};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
@@ -289,12 +289,13 @@ impl Webhook {
             package_version: version.version().to_string(),
             is_module: false,
         });
-        for (path, component) in Arc::clone(self).compile(package).await?.components {
+        let sandbox = self.shared.services.sandbox_for(&trust);
+        for (path, component) in Arc::clone(self).compile(package, sandbox.clone()).await?.components {
             if !component.has(World::CheckSettings) {
                 continue;
             }
             let _turn = self.checks.acquire().await;
-            let prepared = self.shared.services.sandbox.prepare(&component, id, &grant);
+            let prepared = sandbox.prepare(&component, id, &grant);
             let prepared =
                 prepared.map_err(|error| Failure::new(error.reason(), format!("{path}: {}", chain(&error))))?;
             match prepared.check_settings(&instance, settings).await.answer {
@@ -310,13 +311,13 @@ impl Webhook {
     }
 
     /// Compiles in a task of its own, so that what is too slow for this review is there for the next.
-    async fn compile(self: Arc<Self>, package: Package) -> Result<Compiled, Failure> {
+    async fn compile(self: Arc<Self>, package: Package, sandbox: Sandbox) -> Result<Compiled, Failure> {
         let turn = Arc::clone(&self.compiling).acquire_owned().await;
         let task = tokio::spawn(async move {
             let (_turn, services) = (turn, &self.shared.services);
             let keep = is_small(&package.source);
             let (compiled, loan) =
-                services.library.open(&services.sandbox, Arc::unwrap_or_clone(package.source)).await?;
+                services.library.open(&sandbox, Arc::unwrap_or_clone(package.source)).await?;
             if keep {
                 let mut kept = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
                 kept.retain(|(digest, _)| *digest != package.digest);

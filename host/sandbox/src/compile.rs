@@ -55,7 +55,6 @@ pub(crate) struct ComponentCompiler {
 /// What work on another thread needs.
 struct Tools {
     engine: Engine,
-    limits: Arc<GuestLimits>,
     cache: Option<Cache>,
 }
 
@@ -75,7 +74,6 @@ struct Order {
 impl ComponentCompiler {
     pub(crate) fn new(
         engine: Engine,
-        limits: Arc<GuestLimits>,
         compiler: Compiler,
         cache: Option<PathBuf>,
     ) -> Result<Self, SandboxError> {
@@ -86,21 +84,21 @@ impl ComponentCompiler {
             }
             opened => opened?,
         };
-        let tools = Arc::new(Tools { engine, limits, cache });
+        let tools = Arc::new(Tools { engine, cache });
         Ok(Self { tools, compiler, benches: tokio::sync::Semaphore::new(COMPILERS_MAX) })
     }
 
-    pub(crate) async fn make(&self, wasm: Vec<u8>) -> Result<Made, LoadError> {
+    pub(crate) async fn make(&self, wasm: Vec<u8>, limits: &Arc<GuestLimits>) -> Result<Made, LoadError> {
         let wasm = Arc::new(wasm);
         let looked = {
-            let (tools, wasm) = (Arc::clone(&self.tools), Arc::clone(&wasm));
-            self.off_thread(move || tools.look(&wasm)).await?
+            let (tools, wasm, limits) = (Arc::clone(&self.tools), Arc::clone(&wasm), Arc::clone(limits));
+            self.off_thread(move || tools.look(&wasm, &limits)).await?
         };
         let Looked { scan, digest, kept } = looked;
         let compiled = match kept {
             Some(compiled) => compiled,
             None => {
-                let artefact = self.compile(&wasm).await?;
+                let artefact = self.compile(&wasm, limits).await?;
                 let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
                 self.off_thread(move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await?
             }
@@ -110,7 +108,7 @@ impl ComponentCompiler {
 
     /// Compiles a component of our own, which need not speak the contract and need not fit into the limits of those that
     /// do.
-    pub(crate) async fn make_own(&self, wasm: &'static [u8]) -> Result<Component, LoadError> {
+    pub(crate) async fn make_own(&self, wasm: &'static [u8], limits: &GuestLimits) -> Result<Component, LoadError> {
         let digest = hex::encode(Sha256::digest(wasm));
         let kept = {
             let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
@@ -120,7 +118,7 @@ impl ComponentCompiler {
         if let Some(kept) = kept {
             return Ok(kept);
         }
-        let artefact = self.compile(&Arc::new(wasm.to_vec())).await?;
+        let artefact = self.compile(&Arc::new(wasm.to_vec()), limits).await?;
         let tools = Arc::clone(&self.tools);
         self.off_thread(move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
     }
@@ -135,7 +133,7 @@ impl ComponentCompiler {
         }
     }
 
-    async fn compile(&self, wasm: &Arc<Vec<u8>>) -> Result<Vec<u8>, LoadError> {
+    async fn compile(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits) -> Result<Vec<u8>, LoadError> {
         let _bench = self.benches.acquire().await;
         match &self.compiler {
             Compiler::InProcess => {
@@ -148,14 +146,13 @@ impl ComponentCompiler {
             Compiler::Child { program, args } => {
                 let mut command = tokio::process::Command::new(program);
                 command.args(args);
-                self.in_child(command, wasm).await
+                Self::in_child(command, wasm, limits).await
             }
         }
     }
 
-    async fn in_child(&self, mut command: tokio::process::Command, wasm: &[u8]) -> Result<Vec<u8>, LoadError> {
+    async fn in_child(mut command: tokio::process::Command, wasm: &[u8], limits: &GuestLimits) -> Result<Vec<u8>, LoadError> {
         let broken = |source| LoadError::Compiler { source };
-        let limits = &self.tools.limits;
         let component_bytes = limits.component_bytes.max(wasm.len() as u64);
         let order = Order { limits: GuestLimits { component_bytes, ..GuestLimits::clone(limits) } };
         let mut order = serde_json::to_vec(&order).map_err(|error| broken(std::io::Error::other(error)))?;
@@ -199,18 +196,17 @@ impl ComponentCompiler {
                 return Err(LoadError::CompileTime { clock: "wall-clock", limit_s: seconds(wall) });
             }
         };
-        self.judge(artefact, &complaint, status, artefact_max)
+        Self::judge(limits, artefact, &complaint, status, artefact_max)
     }
 
     fn judge(
-        &self,
+        limits: &GuestLimits,
         artefact: Vec<u8>,
         complaint: &[u8],
         status: ExitStatus,
         artefact_max: u64,
     ) -> Result<Vec<u8>, LoadError> {
         use std::os::unix::process::ExitStatusExt as _;
-        let limits = &self.tools.limits;
         if let Some(signal) = status.signal() {
             if signal == Signal::XCPU.as_raw() {
                 return Err(LoadError::CompileTime { clock: "CPU", limit_s: limits.compile_cpu_s });
@@ -240,8 +236,8 @@ struct Looked {
 }
 
 impl Tools {
-    fn look(&self, wasm: &[u8]) -> Result<Looked, LoadError> {
-        let scan = inspect::scan(wasm, &self.limits)?;
+    fn look(&self, wasm: &[u8], limits: &GuestLimits) -> Result<Looked, LoadError> {
+        let scan = inspect::scan(wasm, limits)?;
         let digest = hex::encode(Sha256::digest(wasm));
         let kept = self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest));
         if kept.is_none() {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use barbless_domain::grant::{self, Grant, Interface};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE};
+use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE, LimitOverrides};
 use barbless_domain::run::LogLine;
 use tokio::sync::OnceCell;
 use wasmtime::Store;
@@ -143,7 +143,12 @@ impl std::fmt::Debug for Component {
 
 /// Loads, links and runs components. Cheap to clone; the engine goes with the last clone.
 #[derive(Clone)]
-pub struct Sandbox(Arc<Inner>);
+pub struct Sandbox {
+    inner: Arc<Inner>,
+    overrides: LimitOverrides,
+    /// The configured limits with the overrides.
+    limits: Arc<GuestLimits>,
+}
 
 struct Inner {
     machine: Arc<Machine>,
@@ -165,24 +170,38 @@ impl Sandbox {
     pub fn new(config: Config) -> Result<Self, SandboxError> {
         let machine = Arc::new(Machine::new(&config)?);
         let limits = Arc::new(config.limits);
-        let workshop =
-            ComponentCompiler::new(machine.wasmtime().clone(), Arc::clone(&limits), config.compiler, config.cache)?;
+        let workshop = ComponentCompiler::new(machine.wasmtime().clone(), config.compiler, config.cache)?;
         let (linkers, lanes) = Default::default();
-        Ok(Self(Arc::new(Inner { machine, limits, workshop, linkers, lanes, evaluator: OnceCell::new() })))
+        let inner = Inner { machine, limits: Arc::clone(&limits), workshop, linkers, lanes, evaluator: OnceCell::new() };
+        Ok(Self { inner: Arc::new(inner), overrides: LimitOverrides::default(), limits })
+    }
+
+    /// The same engine, permits and cache with other limits for loading and running components. These overrides replace
+    /// any earlier ones. They do not apply to jq programs.
+    #[must_use]
+    pub fn with_overrides(&self, overrides: LimitOverrides) -> Self {
+        let limits = Arc::new(overrides.apply(GuestLimits::clone(&self.inner.limits)));
+        Self { inner: Arc::clone(&self.inner), overrides, limits }
+    }
+
+    /// The limits that differ from those of [`Config`].
+    #[must_use]
+    pub fn overrides(&self) -> &LimitOverrides {
+        &self.overrides
     }
 
     /// The limits that components are loaded with.
     #[must_use]
     pub fn limits(&self) -> &GuestLimits {
-        &self.0.limits
+        &self.limits
     }
 
     /// The evaluator of jq programs. Compiled at its first use, and again after a failure of that.
     pub(crate) async fn evaluator(&self) -> Result<&Arc<Evaluator>, LoadError> {
-        let Inner { machine, limits, workshop, evaluator, .. } = &*self.0;
+        let Inner { machine, limits, workshop, evaluator, .. } = &*self.inner;
         evaluator
             .get_or_try_init(|| async {
-                let compiled = workshop.make_own(Evaluator::COMPONENT).await?;
+                let compiled = workshop.make_own(Evaluator::COMPONENT, limits).await?;
                 Evaluator::new(machine, limits, &compiled).map(Arc::new)
             })
             .await
@@ -198,7 +217,7 @@ impl Sandbox {
     /// [`LoadError`]: everything that can be wrong with a component, each by its own variant.
     pub async fn load(&self, wasm: Vec<u8>) -> Result<Component, LoadError> {
         let size = wasm.len() as u64;
-        let made = self.0.workshop.make(wasm).await?;
+        let made = self.inner.workshop.make(wasm, &self.limits).await?;
         let mut loaded = Loaded {
             digest: made.digest,
             size,
@@ -237,19 +256,19 @@ impl Sandbox {
         let linker = self.linker(&component.0.interfaces).map_err(link)?;
         let pre = linker.instantiate_pre(&component.0.compiled).map_err(link)?;
         let exports = exports(&component.0.compiled);
-        let machine = Arc::clone(&self.0.machine);
-        let lane = self.0.lanes.of(application, machine.in_flight());
+        let machine = Arc::clone(&self.inner.machine);
+        let lane = self.inner.lanes.of(application, machine.in_flight());
         let linked = Linked { machine, lane, component: component.clone(), pre, exports };
-        Ok(Prepared::new(linked, Arc::clone(&self.0.limits)))
+        Ok(Prepared::new(linked, Arc::clone(&self.limits)))
     }
 
     fn linker(&self, interfaces: &BTreeSet<Interface>) -> wasmtime::Result<Arc<Linker<State>>> {
         // The map is whole whatever happens while the lock is held.
-        let mut linkers = self.0.linkers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut linkers = self.inner.linkers.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(linker) = linkers.get(interfaces) {
             return Ok(Arc::clone(linker));
         }
-        let linker = Arc::new(capability::linker(self.0.machine.wasmtime(), interfaces)?);
+        let linker = Arc::new(capability::linker(self.inner.machine.wasmtime(), interfaces)?);
         linkers.insert(interfaces.clone(), Arc::clone(&linker));
         Ok(linker)
     }
@@ -258,10 +277,10 @@ impl Sandbox {
         let misfit = |error: &wasmtime::Error| LoadError::WrongContract { what: shown(&format!("{error:#}"), 1024) };
         let linker = self.linker(&loaded.interfaces).map_err(|error| misfit(&error))?;
         let pre = linker.instantiate_pre(&loaded.compiled).map_err(|error| misfit(&error))?;
-        let machine = &self.0.machine;
+        let machine = &self.inner.machine;
         // Not by a lane: a component belongs to no application yet. An application loads one at a time.
         let _permit = machine.permit().await;
-        let state = State::new(Access::Log, Arc::clone(&self.0.limits));
+        let state = State::new(Access::Log, Arc::clone(&self.limits));
         let clock = Arc::clone(&state.clock);
         let mut store = machine.store(state);
         let instantiated = machine.drive(&clock, pre.instantiate_async(&mut store)).await;
@@ -282,7 +301,7 @@ impl Sandbox {
         let declarations = match described {
             Ok(declarations) => declarations,
             Err(error) => {
-                let end = outcome::failed(&error, &self.0.limits, state.panic.take());
+                let end = outcome::failed(&error, &self.limits, state.panic.take());
                 return Err(LoadError::Describe { end, log: std::mem::take(&mut loaded.describe_log) });
             }
         };

@@ -9,7 +9,7 @@ use barbless_domain::limits::GuestLimits;
 /// How the sandbox is set up.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Bounds of every guest. [`crate::Prepared::with_limits`] can only lower them.
+    /// Bounds of every guest, unless [`crate::Sandbox::with_overrides`] changes them.
     pub limits: GuestLimits,
     /// Calls that run guest code at the same time; others wait for a permit. More than there are processors only makes
     /// the slowest calls slower.

@@ -3,9 +3,23 @@
 use std::time::Duration;
 
 use barbless_domain::grant::Denial;
+use barbless_domain::limits::Limit;
 use barbless_domain::run::{LogLine, RunEnd};
 
 type Source = Box<dyn std::error::Error + Send + Sync>;
+
+// The values of `what` in `LoadError::TooLarge` whose limit can be set.
+pub(crate) const FUNCTIONS: &str = "functions";
+pub(crate) const INITIAL_MEMORY: &str = "bytes of initial memory";
+pub(crate) const INITIAL_TABLES: &str = "initial table elements";
+
+/// Adds how to raise a limit to a hint.
+fn or_raise(hint: String, limit: Option<Limit>) -> String {
+    match limit {
+        Some(limit) => format!("{hint}; or {}", limit.how_to_raise()),
+        None => hint,
+    }
+}
 
 /// Why there is no sandbox.
 #[derive(Debug, thiserror::Error)]
@@ -201,10 +215,23 @@ impl LoadError {
         }
     }
 
+    fn limit(&self) -> Option<Limit> {
+        match self {
+            Self::TooLarge { what: FUNCTIONS, .. } => Some(Limit::Functions),
+            Self::TooLarge { what: INITIAL_MEMORY, .. } => Some(Limit::Memory),
+            Self::TooLarge { what: INITIAL_TABLES, .. } => Some(Limit::TableElements),
+            Self::CompileTime { clock: "CPU", .. } => Some(Limit::CompilerCpuTime),
+            Self::CompileTime { .. } => Some(Limit::CompilerWallTime),
+            Self::CompilerDied { .. } => Some(Limit::CompilerMemory),
+            Self::Describe { end, .. } => end.limit(),
+            _ => None,
+        }
+    }
+
     /// What a user can do.
     #[must_use]
     pub fn hint(&self) -> String {
-        match self {
+        let hint = match self {
             Self::Empty | Self::Truncated { .. } => "build or copy the file again".to_owned(),
             Self::NotWasm { .. } => "a hook is a WebAssembly component (*.wasm)".to_owned(),
             Self::CoreModule => {
@@ -237,7 +264,8 @@ impl LoadError {
                     .to_owned()
             }
             Self::BadDeclaration { .. } => "correct the declaration in the source of the hook".to_owned(),
-        }
+        };
+        or_raise(hint, self.limit())
     }
 }
 
@@ -326,7 +354,7 @@ impl CallError {
     pub fn hint(&self) -> String {
         match self {
             Self::NotExported { export } => format!("build the component with a world that exports '{export}'"),
-            Self::Ended { .. } => "check the component's logs".to_owned(),
+            Self::Ended { end, .. } => or_raise("check the component's logs".to_owned(), end.limit()),
             Self::Refused { .. } => "fix the input that the component rejected".to_owned(),
         }
     }

@@ -10,7 +10,7 @@ use wasmparser::{Chunk, Encoding, Parser, Payload, Validator, WasmFeatures};
 
 use crate::component::World;
 use crate::contract;
-use crate::error::LoadError;
+use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
 use crate::text::shown;
 
 /// Modules and components inside of a component; interpreters have about fifty.
@@ -143,21 +143,21 @@ impl Walk {
         match payload {
             Payload::FunctionSection(section) => {
                 self.functions = self.functions.saturating_add(u64::from(section.count()));
-                bounded("functions", self.functions, u64::from(limits.component_functions))?;
+                bounded(FUNCTIONS, self.functions, u64::from(limits.component_functions))?;
             }
             Payload::MemorySection(section) => {
                 for memory in section {
                     let memory = memory.map_err(|error| malformed(&error))?;
                     self.memory = self.memory.saturating_add(memory.initial.saturating_mul(PAGE));
                 }
-                bounded("bytes of initial memory", self.memory, limits.memory_bytes)?;
+                bounded(INITIAL_MEMORY, self.memory, limits.memory_bytes)?;
             }
             Payload::TableSection(section) => {
                 for table in section {
                     let table = table.map_err(|error| malformed(&error))?;
                     self.tables = self.tables.saturating_add(table.ty.initial);
                 }
-                bounded("initial table elements", self.tables, limits.table_elements)?;
+                bounded(INITIAL_TABLES, self.tables, limits.table_elements)?;
             }
             Payload::ComponentImportSection(section) if top => {
                 for import in section {

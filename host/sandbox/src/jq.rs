@@ -70,7 +70,7 @@ impl Sandbox {
         let guest = Arc::new(GuestLimits {
             cpu_ms: limits.cpu_ms,
             wall_ms: limits.wall_ms,
-            memory_bytes: limits.memory_bytes.min(self.limits().memory_bytes),
+            memory_bytes: limits.memory_bytes.min(evaluator.limits.memory_bytes),
             call_bytes: limits
                 .output_bytes
                 .saturating_add(u64::from(limits.outputs).saturating_mul(OUTPUT_OVERHEAD))

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::limits::{GuestLimits, Limit};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use wasmtime::{Enabled, Engine, InstanceAllocationStrategy, PoolingAllocationConfig, Store, UpdateDeadline};
 
@@ -67,7 +67,9 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
     let calls = u32::try_from(config.in_flight).unwrap_or(u32::MAX).clamp(1, 64);
     // Calls in flight, and slack for stores that are being dropped on another thread.
     let instances = calls * 4 + 64;
-    let memory = usize::try_from(config.limits.memory_bytes).unwrap_or(usize::MAX).next_multiple_of(64 * 1024);
+    // Slots fit the highest limit that a grant can set. That costs only address space; each store enforces its own.
+    let slot = |configured: u64, limit: Limit| usize::try_from(configured.max(limit.max())).unwrap_or(usize::MAX);
+    let memory = slot(config.limits.memory_bytes, Limit::Memory).next_multiple_of(64 * 1024);
     let scan = PoolingAllocationConfig::is_pagemap_scan_available();
     let mut pool = PoolingAllocationConfig::default();
     pool.total_component_instances(instances)
@@ -83,7 +85,7 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
         .max_component_instance_size(1024 * 1024)
         .max_core_instance_size(1024 * 1024)
         .max_memory_size(memory)
-        .table_elements(usize::try_from(config.limits.table_elements).unwrap_or(usize::MAX))
+        .table_elements(slot(config.limits.table_elements, Limit::TableElements))
         .max_unused_warm_slots(100)
         .table_keep_resident(64 * 1024)
         .pagemap_scan(if scan { Enabled::Yes } else { Enabled::No })

@@ -1,6 +1,6 @@
 //! From what the engine says to how a call ended. Decided by types, once, here.
 
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::limits::{GuestLimits, Limit};
 use barbless_domain::run::{Clock, HookError, Panic, RunEnd};
 use wasmtime::{PoolConcurrencyLimitError, Trap, WasmBacktrace};
 
@@ -99,7 +99,7 @@ fn stopped(stop: &Stop, limits: &GuestLimits) -> RunEnd {
 /// Two limits of wasmtime 48 have no type of their own. A test for each fails when the words change.
 fn untyped(message: &str) -> Option<Stop> {
     if message.contains("fuel allocated for hostcalls has been exhausted") {
-        return Some(Stop::BadOutput("one host call transferred more bytes than allowed".to_owned()));
+        return Some(Stop::BadOutput(format!("one host call transferred more bytes than allowed ({})", Limit::CallSize)));
     }
     message.contains("store handle limit exceeded").then_some(Stop::Handles)
 }

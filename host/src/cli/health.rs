@@ -41,4 +41,7 @@ pub struct Health {
     /// The custom checks.
     #[command(flatten)]
     pub checks: HealthChecks,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }

@@ -123,6 +123,9 @@ pub struct Replay {
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: super::Output,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }
 
 /// `barbless test`
@@ -153,4 +156,7 @@ pub struct Test {
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: super::Output,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }

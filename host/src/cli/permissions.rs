@@ -27,4 +27,7 @@ pub struct Permissions {
     /// The platform (YAML file: `version`, `modules`, `values`). Default: `platform` of dev.yaml.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }

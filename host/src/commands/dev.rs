@@ -204,7 +204,7 @@ async fn start(
 ) -> Result<Session, Report> {
     let grants = grants(args.grants.as_deref())?;
     let cache = args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
-    let sandbox = setup::sandbox(cache)?;
+    let sandbox = setup::sandbox(cache)?.with_overrides(args.limits.overrides());
     let runs = match &args.data_dir {
         Some(dir) => RunLog::open(dir).map_err(|error| Report::of("DataDirUnusable", &error))?,
         None => RunLog::in_memory(),

@@ -27,7 +27,7 @@ const COMPONENT_BYTES: u64 = 256 << 20;
 /// A report for the user. What is not healthy is no error.
 pub(crate) async fn command(args: &cli::Health) -> Result<Exit, Report> {
     let assessor = Assessor::load(&args.checks)?;
-    let prepared = prepare(&args.component).await?;
+    let prepared = prepare(args).await?;
     let components: Vec<Component<'_>> = prepared.iter().map(|(path, it)| (path.as_str(), it)).collect();
     let health = match &args.application {
         Some(name) => Box::pin(of_application(name, args, &assessor, &components)).await?,
@@ -37,11 +37,12 @@ pub(crate) async fn command(args: &cli::Health) -> Result<Exit, Report> {
     Ok(if args.check && !matches!(health.status.as_str(), "Healthy" | "") { Exit::ChecksFailed } else { Exit::Ok })
 }
 
-async fn prepare(paths: &[PathBuf]) -> Result<Vec<(String, Prepared)>, Report> {
+async fn prepare(args: &cli::Health) -> Result<Vec<(String, Prepared)>, Report> {
+    let paths = &args.component;
     if paths.is_empty() {
         return Ok(Vec::new());
     }
-    let sandbox = setup::sandbox(setup::default_cache())?;
+    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
     let id = ApplicationId::new("default", "health").expect("both are DNS labels");
     let mut all = Vec::new();
     for path in paths {

@@ -6,7 +6,7 @@ use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Interface;
 use barbless_domain::hook::{Binding, HookDeclaration};
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::limits::{GuestLimits, LimitOverrides};
 use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::jq::Filters;
 use barbless_engine::report::{Exit, Report, printable, with_hint};
@@ -51,14 +51,15 @@ pub(crate) async fn command(args: &Inspect) -> Result<Exit, Report> {
     let place = args.component.display().to_string();
     let bytes = bundle::read_bounded(&args.component, BYTES).map_err(|report| report.at(place.clone()))?;
     let package = bundle::bindings_beside(&args.component)?;
-    let facts = if args.no_run { scanned(&bytes, &package) } else { loaded(&bytes, &package).await };
+    let limits = args.limits.overrides();
+    let facts = if args.no_run { scanned(&bytes, &package, &limits) } else { loaded(&bytes, &package, limits).await };
     let facts = facts.map_err(|report| report.at(place))?;
     output::document(args.output, &facts, || table(&facts))?;
     Ok(if facts.problems.is_empty() { Exit::Ok } else { Exit::ChecksFailed })
 }
 
-async fn loaded(bytes: &[u8], package: &PackageSource) -> Result<Facts, Report> {
-    let sandbox = setup::sandbox(setup::default_cache())?;
+async fn loaded(bytes: &[u8], package: &PackageSource, limits: LimitOverrides) -> Result<Facts, Report> {
+    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(limits);
     let component =
         sandbox.load(bytes.to_vec()).await.map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))?;
     let mut declared = [ComponentDeclarations {
@@ -117,9 +118,9 @@ fn files(configurations: BTreeMap<String, v1::Configuration>) -> BTreeMap<String
 }
 
 /// The same without running guest code: which hooks there are is not known, so all configurations are shown.
-fn scanned(bytes: &[u8], package: &PackageSource) -> Result<Facts, Report> {
+fn scanned(bytes: &[u8], package: &PackageSource, limits: &LimitOverrides) -> Result<Facts, Report> {
     let (configurations, problems) = v1::load(package);
-    let facts = barbless_sandbox::facts(bytes, &GuestLimits::default())
+    let facts = barbless_sandbox::facts(bytes, &limits.apply(GuestLimits::default()))
         .map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))?;
     Ok(Facts {
         digest: facts.digest,

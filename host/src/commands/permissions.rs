@@ -57,7 +57,8 @@ async fn missing(args: &Permissions, manifest: &Manifest, cluster: Cluster) -> R
     local_package::prepare_cluster(&cluster, &id, &script).await?;
     let local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), local_package::KUBERNETES_VERSION)?;
     let (_platform, facts) = tokio::sync::watch::channel(local.announce());
-    let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "permissions", facts);
+    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+    let services = Services::temporary(cluster, sandbox, "permissions", facts);
     let mut notices = services.notices.subscribe();
     let (mut missing, mut warnings) = (Vec::new(), BTreeSet::new());
     for settings in script.all_settings() {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use barbless_domain::grant::Grant;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::RECORD_INPUT_BYTES;
+use barbless_domain::limits::{LimitOverrides, RECORD_INPUT_BYTES};
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, RunRecord};
 use barbless_engine::redaction::secrets::output::{RunOutput, told};
 use barbless_engine::report::{Exit, Report};
@@ -39,7 +39,9 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
     let record = runs::find(&archive, args.run)?;
     let input = input(&archive, &record)?;
     let (bytes, words) = component(args, &archive, &record)?;
-    let sandbox = setup::sandbox(Some(args.data_dir.join("components")))?;
+    let recorded_limits = archive.limits(&record).map_err(|error| runs::report(&error))?;
+    let limits = LimitOverrides::merged([&recorded_limits, &args.limits.overrides()]);
+    let sandbox = setup::sandbox(Some(args.data_dir.join("components")))?.with_overrides(limits);
     let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input).await?;
     let mut notes = Vec::new();
     if args.component.is_some() {

@@ -91,7 +91,7 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let mut bench = Bench::open(&args.package, manifest, grants).await?;
+    let mut bench = Bench::open(args, manifest, grants).await?;
     let result = run_all(&mut bench, &files, wanted).await;
     bench.devcluster.stop().await;
     let mut ran = result?;
@@ -167,15 +167,16 @@ struct Bench {
 }
 
 impl Bench {
-    async fn open(package: &Path, manifest: Manifest, grants: Grants) -> Result<Self, Report> {
+    async fn open(args: &Test, manifest: Manifest, grants: Grants) -> Result<Self, Report> {
         // Only kinds and their scopes are asked of it.
         let config = Config { controllers: false, ..Config::default() };
         let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
         let cluster = Cluster::new(local_cluster::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
-        let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "test", facts);
+        let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+        let services = Services::temporary(cluster, sandbox, "test", facts);
         let trials = BTreeMap::new();
-        Ok(Self { package: package.to_owned(), manifest, grants, services, devcluster, trials, _platform: platform })
+        Ok(Self { package: args.package.clone(), manifest, grants, services, devcluster, trials, _platform: platform })
     }
 
     async fn trial(&mut self, case: &Case) -> Result<Arc<HookTestRunner>, Report> {

@@ -48,3 +48,42 @@ fn rules_for_packages_and_for_modules_do_not_mix() {
         assert!(parse(rule).is_err(), "{rule}");
     }
 }
+
+#[test]
+fn a_grant_wins_over_flags_and_flags_over_the_limits_of_the_file() {
+    let text = "kind: OperatorConfiguration
+limits: {memory: 100Mi, cpuTime: 1s, hostCalls: 2e+06}
+grants:
+- {packages: [big], limits: {memory: 1Gi}}
+- {modules: [big], limits: {cpuTime: 5s}}
+";
+    let configuration = Configuration::parse("c.yaml", text).unwrap();
+    let limits = |trust: Trust, flags: &LimitOverrides| {
+        let limits = trust.limits(flags).apply(Default::default());
+        (limits.memory_bytes >> 20, limits.cpu_ms, limits.host_calls)
+    };
+    let (none, flag) = (LimitOverrides::default(), LimitOverrides::parse("memory", "200Mi").unwrap());
+    assert_eq!(limits(configuration.trust("r", "other", "n"), &none), (100, 1000, 2_000_000));
+    assert_eq!(limits(configuration.trust("r", "other", "n"), &flag), (200, 1000, 2_000_000));
+    assert_eq!(limits(configuration.trust("r", "big", "n"), &flag), (1024, 1000, 2_000_000));
+    assert_eq!(limits(configuration.trust_in_module("big"), &none), (100, 5000, 2_000_000));
+}
+
+#[test]
+fn invalid_limits_are_reported_with_their_lines() {
+    let text = "kind: OperatorConfiguration
+limits:
+  memory: 128
+  cpu: 1s
+grants:
+- packages: [a]
+  limits:
+    wallTime: [1s]
+- {packages: [b], limits: 3}
+";
+    let problems = Configuration::parse("c.yaml", text).unwrap_err();
+    let mut places: Vec<_> = problems.iter().map(|it| (it.line.unwrap(), it.path.as_str())).collect();
+    places.sort_unstable();
+    let expected = [(3, "limits.memory"), (4, "limits.cpu"), (8, "grants[0].limits.wallTime"), (9, "grants[1].limits")];
+    assert_eq!(places, expected);
+}

@@ -1,7 +1,8 @@
 //! Decides what the outcome of a run leads to. The operator, `plan`, `test` and `replay` all use this one rule.
 
-use super::{Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
+use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::event::Failure;
+use crate::limits::Limit;
 use crate::operation::Operation;
 
 /// The part of a run's output that takes effect, provided that all of it passes the grant and the values schema.
@@ -59,12 +60,12 @@ impl RunEnd {
                  stack; the log lines before the trap are in the run record"
             }
             Self::Trap { .. } => "the log lines before the trap are in the run record",
+            Self::OutOfMemory { what, .. } if what == "stack" => "reduce the recursion; the stack size is fixed",
             Self::TimedOut { .. } | Self::OutOfMemory { .. } => {
                 "reduce the work or data of one run, for example with a filter on its bindings"
             }
             Self::TooManyCalls { .. } => {
-                "make fewer host calls: a whole snapshot or document takes one call, while single objects and values \
-                 take one each"
+                "make fewer host calls, for example by reading a whole snapshot or document at once"
             }
             Self::Ok
             | Self::Denied { .. }
@@ -74,7 +75,21 @@ impl RunEnd {
             | Self::Cancelled { .. }
             | Self::HostFault { .. } => return None,
         };
-        Some(hint.to_owned())
+        Some(self.limit().map_or_else(|| hint.to_owned(), |limit| format!("{hint}; or {}", limit.how_to_raise())))
+    }
+
+    /// The limit that ended the run, if it is one that can be set.
+    #[must_use]
+    pub fn limit(&self) -> Option<Limit> {
+        match self {
+            Self::TimedOut { clock: Clock::Cpu, .. } => Some(Limit::CpuTime),
+            Self::TimedOut { clock: Clock::Wall, .. } => Some(Limit::WallTime),
+            Self::OutOfMemory { what, .. } if what == "memory" => Some(Limit::Memory),
+            Self::OutOfMemory { what, .. } if what == "table" => Some(Limit::TableElements),
+            Self::OutOfMemory { what, .. } if what == "handles" => Some(Limit::Handles),
+            Self::TooManyCalls { .. } => Some(Limit::HostCalls),
+            _ => None,
+        }
     }
 }
 
@@ -146,5 +161,22 @@ mod tests {
         assert!(!hint(&trap("wasm trap: wasm `unreachable` instruction executed")).contains("stack"));
         assert!(hint(&RunEnd::TooManyCalls { limit: 3 }).contains("fewer host calls"));
         assert_eq!(RunEnd::Ok.hint(), None);
+    }
+
+    #[test]
+    fn the_hint_of_a_limit_names_its_key() {
+        let out_of = |what: &str| RunEnd::OutOfMemory { what: what.to_owned(), limit: 1 };
+        for (end, key) in [
+            (RunEnd::TimedOut { clock: Clock::Cpu, limit_ms: 1 }, "cpuTime"),
+            (RunEnd::TimedOut { clock: Clock::Wall, limit_ms: 1 }, "wallTime"),
+            (out_of("memory"), "memory"),
+            (out_of("table"), "tableElements"),
+            (out_of("handles"), "handles"),
+            (RunEnd::TooManyCalls { limit: 1 }, "hostCalls"),
+        ] {
+            let hint = end.hint().unwrap();
+            assert!(hint.contains(&format!("limits.{key} ")) && hint.contains(&format!("--limit {key}=")), "{hint}");
+        }
+        assert!(!out_of("stack").hint().unwrap().contains("raise"));
     }
 }

@@ -451,7 +451,8 @@ pub(super) fn record(
     let inputs =
         Inputs { input: Arc::clone(input), package: Arc::clone(&package.package), component: component.path.clone() };
     context.services.metrics.ran(&record);
-    let (record, kept) = context.services.runs.add(record, Some(inputs));
+    let limits = context.services.sandbox.overrides().clone();
+    let (record, kept) = context.services.runs.add_with_limits(record, Some(inputs), limits);
     if let Err(error) = kept {
         tracing::warn!(application = %context.instance.id, error = crate::report::chain(&error), "a run record is lost");
     }

@@ -84,13 +84,19 @@ impl Services {
         })
     }
 
-    /// The same for one application: with its platform, and as its ServiceAccount in `namespace` if it is given one.
+    /// The same for one application: with its platform and limits, and as its ServiceAccount in `namespace` if it has one.
     pub fn of(&self, namespace: &str, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
-        let mut services = Self { platform, ..self.clone() };
+        let mut services = Self { platform, sandbox: self.sandbox_for(trust), ..self.clone() };
         if let Some(account) = &trust.service_account {
             services.cluster = services.cluster.as_service_account(namespace, account);
         }
         Arc::new(services)
+    }
+
+    /// The sandbox with the limits that the configuration sets for an application.
+    #[must_use]
+    pub fn sandbox_for(&self, trust: &Trust) -> Sandbox {
+        self.sandbox.with_overrides(trust.limits(self.sandbox.overrides()))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use barbless_domain::event::Failure;
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_sandbox::{Component, Sandbox};
 use tokio::sync::OnceCell;
@@ -11,11 +12,13 @@ use tokio::sync::OnceCell;
 use crate::process::blocking;
 use crate::report::failure_of;
 
+/// A package's digest and the limits that it was loaded with: other limits may refuse it.
+type Key = (String, LimitOverrides);
 type Slot = OnceCell<Result<Compiled, Failure>>;
 
 /// The packages in use, by digest; each goes with the last application that has it. A clone is cheap and shares them.
 #[derive(Debug, Clone, Default)]
-pub struct Library(Arc<Mutex<HashMap<String, Weak<Slot>>>>);
+pub struct Library(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
 
 /// What of a package is the same for every application.
 #[derive(Debug, Clone)]
@@ -36,11 +39,12 @@ impl Library {
     /// waited for it, and then forgotten.
     pub async fn open(&self, sandbox: &Sandbox, source: PackageSource) -> Result<(Compiled, Loan), Failure> {
         let (digest, source) = blocking(move || Ok((source.digest(), source))).await?;
+        let key = (digest, sandbox.overrides().clone());
         let slot = {
             let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             slots.retain(|_, slot| slot.strong_count() > 0);
-            let slot = slots.get(&digest).and_then(Weak::upgrade).unwrap_or_default();
-            slots.insert(digest, Arc::downgrade(&slot));
+            let slot = slots.get(&key).and_then(Weak::upgrade).unwrap_or_default();
+            slots.insert(key, Arc::downgrade(&slot));
             slot
         };
         let compiled = slot.get_or_init(|| Box::pin(compile(sandbox, source))).await.clone()?;

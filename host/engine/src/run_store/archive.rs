@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
 use barbless_domain::values;
 use redb::{ReadTransaction, ReadableDatabase as _};
@@ -104,6 +105,15 @@ impl Archive {
             now_unix_ms: record.started_unix_ms,
             seed,
         }))
+    }
+
+    /// The limits of a run that differed from the defaults. They are kept as long as its input.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn limits(&self, record: &RunRecord) -> Result<LimitOverrides, RunsError> {
+        let name = self.reading(|read| disk::limits_name(read, &disk::key(&record.application, record.id)))?;
+        Ok(name.map(|name| self.parsed(&name)).transpose()?.unwrap_or_default())
     }
 
     /// A component by its digest; nothing if it is not kept.

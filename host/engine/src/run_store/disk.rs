@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write};
 use std::path::Path;
 
-use barbless_domain::limits::{GuestLimits, RECORD_INPUT_BYTES};
+use barbless_domain::limits::{GuestLimits, LimitOverrides, RECORD_INPUT_BYTES};
 use barbless_domain::run::{InputOutline, RunRecord, SnapshotOutline, SnapshotState};
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
@@ -25,6 +25,8 @@ const RUNS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("runs");
 const INPUTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("inputs");
 /// Key: what kind of document, and its digest. The value is the document, compressed.
 const DOCUMENTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("documents");
+/// Prefix of the name of a document with limits. A run with the default limits has none.
+const LIMITS: &str = "limits ";
 /// Memory for pages of the file; the library takes 1 GiB unless told.
 const CACHE_BYTES: usize = 16 * 1024 * 1024;
 
@@ -75,6 +77,7 @@ pub(super) struct NewRecord {
     pub(super) outline: InputOutline,
     pub(super) component: String,
     pub(super) inputs: Option<Inputs>,
+    pub(super) limits: LimitOverrides,
 }
 
 /// The file, as its one writer has it.
@@ -216,6 +219,11 @@ impl Uses {
         if let Some(component) = inputs.package.component(&inputs.component) {
             add(component_name(&new.component), &mut || pack(|into| into.write_all(component)).map(Some))?;
         }
+        if !new.limits.is_empty() {
+            let limits = serde_json::to_value(&new.limits).map_err(RunsError::Encode)?;
+            let name = format!("{LIMITS}{}", barbless_domain::values::digest(&limits));
+            add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, &limits)?)).map(Some))?;
+        }
         for (name, bytes) in packed {
             tables.documents.insert(name.as_str(), bytes.as_slice()).map_err(write_error)?;
             self.bytes += bytes.len() as u64;
@@ -278,6 +286,12 @@ pub(super) fn has_input(read: &ReadTransaction, key: &str) -> Result<bool, redb:
         Some(inputs) => Ok(inputs.get(key)?.is_some()),
         None => Ok(false),
     }
+}
+
+/// The name of the document with the limits of a run.
+pub(super) fn limits_name(read: &ReadTransaction, key: &str) -> Result<Option<String>, redb::Error> {
+    let Some(inputs) = table(read, INPUTS)? else { return Ok(None) };
+    Ok(inputs.get(key)?.and_then(|names| names_in(names.value()).into_iter().find(|it| it.starts_with(LIMITS))))
 }
 
 /// A document, unpacked.

@@ -87,6 +87,9 @@ pub struct Operator {
     /// Custom health checks.
     #[command(flatten)]
     pub health: barbless_engine::health::HealthChecks,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
 }
 
 fn namespace(text: &str) -> Result<String, String> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::limits::{GuestLimits, Limit};
 use barbless_domain::run::{LogLevel, LogLine, Panic};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;
@@ -126,7 +126,7 @@ impl Log {
         let dropped = std::mem::take(&mut lines.dropped);
         let mut all = std::mem::take(&mut lines.lines);
         if dropped > 0 {
-            let message = format!("the log of this run is full: {dropped} more lines were dropped");
+            let message = format!("the log of this run is full ({}): {dropped} more lines were dropped", Limit::LogSize);
             all.push(LogLine { level: LogLevel::Warn, message, fields: Vec::new() });
         }
         all

@@ -1,5 +1,6 @@
 //! `patch-collector`: operations are kept as the guest wrote them, and read as a whole after the run.
 
+use barbless_domain::limits::Limit;
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
 use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
 use barbless_domain::run::{RunEnd, RunOutcome};
@@ -88,16 +89,17 @@ impl State {
         });
         let bytes = (act.text().len() + names) as u64;
         let (limits, patches) = (&self.limits, &mut self.patches);
-        let refuse = |what: String| Err(Stop::BadOutput(what).into());
+        let refuse = |what: String, limit: Limit| Err(Stop::BadOutput(format!("{what} ({limit})")).into());
         if patches.asked.len() >= usize::try_from(limits.operations).unwrap_or(usize::MAX) {
-            return refuse(format!("more than {} operations", limits.operations));
+            return refuse(format!("more than {} operations", limits.operations), Limit::Operations);
         }
         if bytes > limits.operation_bytes {
             let (number, max) = (patches.asked.len() + 1, limits.operation_bytes);
-            return refuse(format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()));
+            return refuse(format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()), Limit::OperationSize);
         }
         if patches.bytes.saturating_add(bytes) > limits.operations_bytes {
-            return refuse(format!("all operations together have more than {} bytes", limits.operations_bytes));
+            let what = format!("all operations together have more than {} bytes", limits.operations_bytes);
+            return refuse(what, Limit::TotalOperationSize);
         }
         patches.bytes += bytes;
         patches.asked.push(Asked { target, act, options });

@@ -1,0 +1,286 @@
+//! The guest limits that an administrator can set: their keys, units and bounds.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use super::GuestLimits;
+use crate::package::reader::nearest;
+
+const MIB: u64 = 1 << 20;
+const HOUR_MS: u64 = 3_600_000;
+
+/// A limit that can be set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum Limit {
+    /// [`GuestLimits::cpu_ms`]
+    CpuTime,
+    /// [`GuestLimits::wall_ms`]
+    WallTime,
+    /// [`GuestLimits::memory_bytes`]
+    Memory,
+    /// [`GuestLimits::table_elements`]
+    TableElements,
+    /// [`GuestLimits::handles`]
+    Handles,
+    /// [`GuestLimits::host_calls`]
+    HostCalls,
+    /// [`GuestLimits::call_bytes`]
+    CallSize,
+    /// [`GuestLimits::operations`]
+    Operations,
+    /// [`GuestLimits::operation_bytes`]
+    OperationSize,
+    /// [`GuestLimits::operations_bytes`]
+    TotalOperationSize,
+    /// [`GuestLimits::log_bytes`]
+    LogSize,
+    /// [`GuestLimits::component_functions`]
+    Functions,
+    /// [`GuestLimits::compile_cpu_s`]
+    CompilerCpuTime,
+    /// [`GuestLimits::compile_wall_ms`]
+    CompilerWallTime,
+    /// [`GuestLimits::compile_memory_bytes`]
+    CompilerMemory,
+}
+
+#[derive(Clone, Copy)]
+enum Unit {
+    Milliseconds,
+    Bytes,
+    Count,
+}
+
+impl Limit {
+    /// All of them.
+    pub const ALL: &[Self] = &[
+        Self::CpuTime,
+        Self::WallTime,
+        Self::Memory,
+        Self::TableElements,
+        Self::Handles,
+        Self::HostCalls,
+        Self::CallSize,
+        Self::Operations,
+        Self::OperationSize,
+        Self::TotalOperationSize,
+        Self::LogSize,
+        Self::Functions,
+        Self::CompilerCpuTime,
+        Self::CompilerWallTime,
+        Self::CompilerMemory,
+    ];
+
+    /// Key, unit, lowest and highest value. The lowest values reject a forgotten unit, as in `memory: 128`.
+    fn definition(self) -> (&'static str, Unit, u64, u64) {
+        match self {
+            Self::CpuTime => ("cpuTime", Unit::Milliseconds, 1, HOUR_MS),
+            Self::WallTime => ("wallTime", Unit::Milliseconds, 1, HOUR_MS),
+            Self::Memory => ("memory", Unit::Bytes, MIB, 4096 * MIB),
+            Self::TableElements => ("tableElements", Unit::Count, 1, 250_000),
+            Self::Handles => ("handles", Unit::Count, 1, 1_000_000),
+            Self::HostCalls => ("hostCalls", Unit::Count, 1, 1_000_000_000),
+            Self::CallSize => ("callSize", Unit::Bytes, 1024, 1024 * MIB),
+            Self::Operations => ("operations", Unit::Count, 1, 100_000),
+            Self::OperationSize => ("operationSize", Unit::Bytes, 1024, 16 * MIB),
+            Self::TotalOperationSize => ("totalOperationSize", Unit::Bytes, 1024, 256 * MIB),
+            Self::LogSize => ("logSize", Unit::Bytes, 1024, 16 * MIB),
+            Self::Functions => ("functions", Unit::Count, 1, 1_000_000),
+            Self::CompilerCpuTime => ("compilerCpuTime", Unit::Milliseconds, 1000, HOUR_MS),
+            Self::CompilerWallTime => ("compilerWallTime", Unit::Milliseconds, 1000, HOUR_MS),
+            Self::CompilerMemory => ("compilerMemory", Unit::Bytes, 256 * MIB, 65_536 * MIB),
+        }
+    }
+
+    /// Its key under `limits` and for `--limit`.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        self.definition().0
+    }
+
+    /// The highest value, in milliseconds, bytes or items.
+    #[must_use]
+    pub fn max(self) -> u64 {
+        self.definition().3
+    }
+
+    /// The end of a hint that says how to raise it.
+    #[must_use]
+    pub fn how_to_raise(self) -> String {
+        format!("raise limits.{0} in the operator's configuration or the grant, or pass --limit {0}=VALUE", self.key())
+    }
+
+    fn parse_value(self, text: &str) -> Result<u64, String> {
+        let (key, unit, min, max) = self.definition();
+        let (value, expected) = match unit {
+            Unit::Milliseconds => {
+                let duration = barbless_compat::duration::parse(text);
+                (duration.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX)), "a duration such as 30s or 1m30s")
+            }
+            Unit::Bytes => (bytes(text), "a size such as 128Mi or 1Gi"),
+            Unit::Count => (text.parse().ok(), "a whole number"),
+        };
+        let range = format!("from {} to {}", unit.format(min), unit.format(max));
+        value.filter(|it| (min..=max).contains(it)).ok_or_else(|| format!("{key} must be {expected}, {range}"))
+    }
+
+    fn set(self, limits: &mut GuestLimits, value: u64) {
+        let value = value.min(self.max());
+        let count = u32::try_from(value).unwrap_or(u32::MAX);
+        match self {
+            Self::CpuTime => limits.cpu_ms = value,
+            Self::WallTime => limits.wall_ms = value,
+            Self::Memory => limits.memory_bytes = value,
+            Self::TableElements => limits.table_elements = value,
+            Self::Handles => limits.handles = count,
+            Self::HostCalls => limits.host_calls = value,
+            Self::CallSize => limits.call_bytes = value,
+            Self::Operations => limits.operations = count,
+            Self::OperationSize => limits.operation_bytes = value,
+            Self::TotalOperationSize => limits.operations_bytes = value,
+            Self::LogSize => limits.log_bytes = value,
+            Self::Functions => limits.component_functions = count,
+            Self::CompilerCpuTime => limits.compile_cpu_s = value.div_ceil(1000),
+            Self::CompilerWallTime => limits.compile_wall_ms = value,
+            Self::CompilerMemory => limits.compile_memory_bytes = value,
+        }
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "limits.{}", self.key())
+    }
+}
+
+impl FromStr for Limit {
+    type Err = String;
+
+    fn from_str(key: &str) -> Result<Self, String> {
+        Self::ALL.iter().copied().find(|it| it.key() == key).ok_or_else(|| {
+            let keys: Vec<_> = Self::ALL.iter().map(|it| it.key()).collect();
+            match nearest(key, &keys) {
+                Some(similar) => format!("unknown limit '{key}'; did you mean '{similar}'?"),
+                None => format!("unknown limit '{key}'; the limits are {}", keys.join(", ")),
+            }
+        })
+    }
+}
+
+impl Unit {
+    fn format(self, value: u64) -> String {
+        let scales: &[(&str, u64)] = match self {
+            Self::Milliseconds => &[("h", HOUR_MS), ("s", 1000), ("ms", 1)],
+            Self::Bytes => &[("Gi", 1 << 30), ("Mi", MIB), ("Ki", 1 << 10)],
+            Self::Count => &[],
+        };
+        let (suffix, scale) = scales.iter().copied().find(|(_, it)| value.is_multiple_of(*it)).unwrap_or(("", 1));
+        format!("{}{suffix}", value / scale)
+    }
+}
+
+/// A Kubernetes quantity of bytes, rounded down: `134217728`, `128Mi`, `1.5Gi`, `500M`.
+fn bytes(text: &str) -> Option<u64> {
+    let (number, suffix) = text.split_at(text.find(|it: char| it.is_ascii_alphabetic()).unwrap_or(text.len()));
+    let scale: u128 = match suffix {
+        "" => 1,
+        "k" => 1_000,
+        "M" => 1_000_000,
+        "G" => 1_000_000_000,
+        "Ki" => 1 << 10,
+        "Mi" => 1 << 20,
+        "Gi" => 1 << 30,
+        _ => return None,
+    };
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
+    (u128::from(digits) * scale / 10_u128.checked_pow(fraction.len().try_into().ok()?)?).try_into().ok()
+}
+
+/// Limits that differ from the defaults.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct LimitOverrides(BTreeMap<Limit, u64>);
+
+impl LimitOverrides {
+    /// One limit, as a user writes it.
+    ///
+    /// # Errors
+    /// A message, if the key is unknown or the value is invalid or out of range.
+    pub fn parse(key: &str, value: &str) -> Result<Self, String> {
+        let limit: Limit = key.parse()?;
+        Ok(Self(BTreeMap::from([(limit, limit.parse_value(value)?)])))
+    }
+
+    /// Combines several; the last value of a limit wins.
+    pub fn merged<'a>(layers: impl IntoIterator<Item = &'a Self>) -> Self {
+        Self(layers.into_iter().flat_map(|it| it.0.clone()).collect())
+    }
+
+    /// Whether no limit is set.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The limits that result.
+    #[must_use]
+    pub fn apply(&self, mut limits: GuestLimits) -> GuestLimits {
+        for (limit, value) in &self.0 {
+            limit.set(&mut limits, *value);
+        }
+        limits
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limits(key: &str, value: &str) -> Result<GuestLimits, String> {
+        LimitOverrides::parse(key, value).map(|it| it.apply(GuestLimits::default()))
+    }
+
+    #[test]
+    fn values_have_the_units_of_kubernetes() {
+        for (text, bytes) in [("128Mi", 128 * MIB), ("1.5Gi", 1536 * MIB), ("500M", 500_000_000), ("2097152", 2 * MIB)] {
+            assert_eq!(limits("memory", text).unwrap().memory_bytes, bytes, "{text}");
+        }
+        assert_eq!(limits("cpuTime", "1m30s").unwrap().cpu_ms, 90_000);
+        assert_eq!(limits("compilerCpuTime", "1.5s").unwrap().compile_cpu_s, 2);
+        assert_eq!(limits("operations", "5000").unwrap(), GuestLimits { operations: 5000, ..GuestLimits::default() });
+    }
+
+    #[test]
+    fn an_invalid_limit_says_what_is_valid() {
+        for text in ["128", "128MB", "128m", "5Gi", "-1Gi", "", "Mi", "1.2.3Gi", "99999999999999999999Gi"] {
+            let error = limits("memory", text).unwrap_err();
+            assert_eq!(error, "memory must be a size such as 128Mi or 1Gi, from 1Mi to 4Gi", "{text}");
+        }
+        for text in ["30", "0s", "2h"] {
+            let error = limits("cpuTime", text).unwrap_err();
+            assert_eq!(error, "cpuTime must be a duration such as 30s or 1m30s, from 1ms to 1h", "{text}");
+        }
+        assert_eq!(limits("memroy", "1Gi").unwrap_err(), "unknown limit 'memroy'; did you mean 'memory'?");
+        assert!(limits("stack", "1Mi").unwrap_err().contains("the limits are cpuTime, wallTime"));
+    }
+
+    #[test]
+    fn each_limit_sets_its_own_field_and_is_stored_under_its_key() {
+        let mut changed = std::collections::BTreeSet::new();
+        let defaults = serde_json::to_value(GuestLimits::default()).unwrap();
+        for &limit in Limit::ALL {
+            let (key, unit, _, max) = limit.definition();
+            let overrides = LimitOverrides::parse(key, &unit.format(max)).unwrap();
+            assert_eq!(serde_json::to_value(&overrides).unwrap(), serde_json::json!({key: max}));
+            let raised = serde_json::to_value(overrides.apply(GuestLimits::default())).unwrap();
+            let fields = raised.as_object().unwrap().iter();
+            changed.extend(fields.filter(|(name, it)| it.as_u64() > defaults[name].as_u64()).map(|it| it.0.clone()));
+        }
+        assert_eq!(changed.len(), Limit::ALL.len());
+    }
+}

@@ -1,0 +1,77 @@
+//! Setting the limits of hooks: by flag, in the operator's configuration and per grant.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::cli::{barbless, text};
+use crate::operator::{Stage, plain};
+use crate::world::component;
+
+/// A package whose hook allocates as many MiB as the setting `word` says.
+fn allocating(name: &str) -> barbless_domain::package::PackageSource {
+    let mut source = plain(name, "1.0.0", "");
+    source.insert("hooks/allocating.wasm", component("tests/guests/allocating.wasm")).unwrap();
+    source
+}
+
+fn write(folder: &Path, source: &barbless_domain::package::PackageSource) {
+    for (path, bytes) in source.iter() {
+        std::fs::create_dir_all(folder.join(path).parent().unwrap()).unwrap();
+        std::fs::write(folder.join(path), bytes).unwrap();
+    }
+}
+
+#[test]
+fn a_flag_raises_a_limit_and_a_replay_uses_the_recorded_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let (package, data) = (folder.path().join("package"), folder.path().join("data"));
+    write(&package, &allocating("big").with("dev.yaml", "settings: {word: '100'}"));
+    let (package, data) = (package.to_str().unwrap(), data.to_str().unwrap());
+
+    let refused = barbless(&["plan", package]);
+    let message = text(&refused.stdout) + &text(&refused.stderr);
+    assert!(message.contains("HookMemoryExceeded") && message.contains("--limit memory="), "{message}");
+    assert_eq!(barbless(&["plan", package, "--limit", "memory=128Mi"]).status.code(), Some(3));
+
+    let dev = barbless(&["dev", package, "--once", "--data-dir", data, "--limit", "cpuTime=1m,memory=128Mi"]);
+    assert_eq!(dev.status.code(), Some(0), "{}", text(&dev.stderr));
+    let replay = |flags: &[&str]| {
+        let output = barbless(&[&["replay", "1", "--data-dir", data, "-o", "json"], flags].concat());
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()["identical"].clone()
+    };
+    assert_eq!(replay(&[]), true);
+    assert_eq!(replay(&["--limit", "memory=64Mi"]), false);
+}
+
+#[test]
+fn a_limit_of_components_names_its_key_and_can_be_changed() {
+    for flags in [&[][..], &["--no-run"]] {
+        let inspect = |limit| barbless(&[&["inspect", "tests/guests/allocating.wasm", "--limit", limit], flags].concat());
+        let error = text(&inspect("functions=3").stderr);
+        assert!(error.contains("ComponentTooLarge") && error.contains("limits.functions"), "{error}");
+        assert_eq!(inspect("functions=50000").status.code(), Some(0));
+        let typo = inspect("function=3");
+        assert_eq!(typo.status.code(), Some(2));
+        assert!(text(&typo.stderr).contains("did you mean 'functions'?"), "{}", text(&typo.stderr));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_grant_raises_a_limit_for_its_applications_only() {
+    let stage = Stage::new().await;
+    let grant = |packages: Value| stage.configure(&json!({}), &json!([{"packages": packages, "limits": {"memory": "128Mi"}}]));
+    grant(json!(["trusted"]));
+    stage.publish(&allocating("trusted"));
+    stage.publish(&allocating("other"));
+    let operator = stage.operator(&[]).await;
+    for name in ["trusted", "other"] {
+        stage.install(name, name, json!({"word": "100"})).await;
+    }
+    stage.ready("trusted").await;
+    stage.fails_with("other", "HookMemoryExceeded").await;
+
+    grant(json!(["trusted", "other"]));
+    stage.ready("other").await;
+    operator.stop().await;
+}
