@@ -30,7 +30,7 @@
 //! # }
 //! ```
 //!
-//! A component is a `cdylib` crate that is built for `wasm32-unknown-unknown` (`crate-type = ["cdylib", "rlib"]`, so that
+//! A component is a `cdylib` crate that is built for WebAssembly (`crate-type = ["cdylib", "rlib"]`, so that
 //! its tests run as well) and put into the `hooks/` folder of a package by `barbless build`. Types of your own that are
 //! read from snapshots or settings derive `Deserialize`, for which the crate needs `serde` as a dependency.
 //!

@@ -6,28 +6,31 @@
 //!
 //! This module reads no environment: the caller hands it the search path and the target folder.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 mod cargo;
 mod component;
 mod error;
 mod manifest;
 mod sources;
+mod target;
 #[cfg(test)]
 mod tests;
 mod toolchain;
 
 pub use error::{BuildError, Tried};
+use sources::Sources;
+use target::Target;
 pub use toolchain::Toolchain;
 
 /// How hooks are built.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// Build even if no source is newer than the component.
+    /// Build even if no source has changed.
     pub force: bool,
     /// Folder for what the compiler leaves behind, shared by all crates; `target` in each crate without it.
     pub target_dir: Option<PathBuf>,
@@ -40,6 +43,7 @@ pub struct Options {
     pub timeout: Option<Duration>,
 }
 
+const WASI: &str = "wasm32-wasip2";
 const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// A component that was built, or found up to date.
@@ -55,7 +59,7 @@ pub struct Built {
     pub digest: String,
     /// What it took.
     pub seconds: f64,
-    /// No source was newer, so nothing was done.
+    /// No source has changed, so nothing was done.
     pub skipped: bool,
 }
 
@@ -82,11 +86,10 @@ pub fn build_package(package: &Path, options: &Options) -> Result<Vec<Built>, Bu
 /// # Errors
 /// As [`build_package`].
 pub fn build_crates(dir: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
-    let mut toolchain = None;
     let mut built = Vec::new();
     for dir_of_crate in crates_in(dir)? {
-        let name = manifest::read(&dir_of_crate.join("Cargo.toml"))?.package;
-        built.push(build(&dir_of_crate, &dir.join(format!("{name}.wasm")), options, &mut toolchain)?);
+        let (name, _) = manifest::read(&dir_of_crate.join("Cargo.toml"))?;
+        built.push(build_crate(&dir_of_crate, &dir.join(format!("{name}.wasm")), options)?);
     }
     Ok(built)
 }
@@ -96,7 +99,37 @@ pub fn build_crates(dir: &Path, options: &Options) -> Result<Vec<Built>, BuildEr
 /// # Errors
 /// No toolchain, a crate that does not compile, or one that is no hook component.
 pub fn build_crate(dir: &Path, out: &Path, options: &Options) -> Result<Built, BuildError> {
-    build(dir, out, options, &mut None)
+    // Absolute, because cargo runs in the folder of the crate.
+    let dir = &std::path::absolute(dir).map_err(|source| BuildError::Read { path: dir.to_owned(), source })?;
+    let target_dir = match &options.target_dir {
+        Some(shared) => {
+            std::path::absolute(shared).map_err(|source| BuildError::Read { path: shared.clone(), source })?
+        }
+        None => dir.join("target"),
+    };
+    let (name, target) = manifest::read(&dir.join("Cargo.toml"))?;
+    // Read before the build: a source that changes while the compiler runs must make the component stale.
+    let (begun, sources) = (Instant::now(), Sources::read(dir));
+    if !options.force
+        && let Ok(bytes) = read_bounded(out)
+        && sources.built(&bytes, out)
+    {
+        return Ok(finished(name, out, &bytes, Duration::ZERO, true));
+    }
+    let run = cargo::Run {
+        name: &name,
+        dir,
+        target_dir: &target_dir,
+        locked: options.locked,
+        timeout: options.timeout.unwrap_or(TIMEOUT),
+        crates: &sources.crates,
+        recompile: out.exists(),
+    };
+    let module = compile(&run, target, &search_path(options))?;
+    let mut component = component::encode(&name, &read_bounded(&module)?)?;
+    sources.stamp(&mut component, &module, &target_dir);
+    component::put(out, &component)?;
+    Ok(finished(name, out, &component, begun.elapsed(), false))
 }
 
 /// The toolchain that a build in this folder would use.
@@ -121,38 +154,31 @@ fn crates_in(dir: &Path) -> Result<Vec<PathBuf>, BuildError> {
     Ok(crates)
 }
 
-fn build(dir: &Path, out: &Path, options: &Options, toolchain: &mut Option<Toolchain>) -> Result<Built, BuildError> {
-    // Absolute, because cargo runs in the folder of the crate.
-    let dir = &std::path::absolute(dir).map_err(|source| BuildError::Read { path: dir.to_owned(), source })?;
-    let target_dir = match &options.target_dir {
-        Some(shared) => {
-            std::path::absolute(shared).map_err(|source| BuildError::Read { path: shared.clone(), source })?
-        }
-        None => dir.join("target"),
-    };
-    let names = manifest::read(&dir.join("Cargo.toml"))?;
-    if !options.force && sources::is_up_to_date(out, dir, &target_dir, &names) {
-        let bytes = read_bounded(out)?;
-        return Ok(finished(names.package, out, &bytes, Duration::ZERO, true));
+/// Compiles for the chosen target, or else for the bare one and again for WASI if the crate turns out to need it.
+fn compile(run: &cargo::Run<'_>, chosen: Option<Target>, search_path: &OsStr) -> Result<PathBuf, BuildError> {
+    let wasi = || toolchain::ready(run.dir, search_path, Target::Wasi);
+    if chosen == Some(Target::Wasi) {
+        let missing = |problem| BuildError::NoToolchain { tried: vec![Tried { toolchain: WASI.to_owned(), problem }] };
+        return run.build(&wasi().map_err(missing)?, Target::Wasi);
     }
-
-    // A source that changes while the compiler runs must be newer than the component.
-    let (begun, begun_at) = (Instant::now(), SystemTime::now());
-    let toolchain = match toolchain {
-        Some(found) => found,
-        None => toolchain.insert(toolchain::find(dir, &search_path(options))?),
+    let bare = run.build(&toolchain::find(run.dir, search_path)?, Target::Bare);
+    let why = match &bare {
+        _ if chosen.is_some() => None,
+        Ok(module) => target::needs_wasi(&read_bounded(module)?),
+        Err(BuildError::Compile { output, .. }) if target::dependency_failed(output, run.name) => {
+            Some("has a dependency that does not compile for wasm32-unknown-unknown")
+        }
+        Err(_) => None,
     };
-    let run = cargo::Run {
-        name: &names.package,
-        dir,
-        target_dir: &target_dir,
-        locked: options.locked,
-        timeout: options.timeout.unwrap_or(TIMEOUT),
-    };
-    let module = read_bounded(&run.build(toolchain)?)?;
-    let component = component::encode(&names.package, &module)?;
-    component::put(out, &component, begun_at)?;
-    Ok(finished(names.package, out, &component, begun.elapsed(), false))
+    let Some(why) = why else { return bare };
+    if let Ok(toolchain) = wasi() {
+        return run.build(&toolchain, Target::Wasi);
+    }
+    tracing::warn!(
+        "hook crate {} {why}, which needs another target: run `rustup target add {WASI}`, then `barbless build --force`",
+        run.name
+    );
+    bare
 }
 
 fn search_path(options: &Options) -> OsString {

@@ -47,7 +47,8 @@ fn a_flag_raises_a_limit_and_a_replay_uses_the_recorded_one() {
 #[test]
 fn a_limit_of_components_names_its_key_and_can_be_changed() {
     for flags in [&[][..], &["--no-run"]] {
-        let inspect = |limit| barbless(&[&["inspect", "tests/guests/allocating.wasm", "--limit", limit], flags].concat());
+        let inspect =
+            |limit| barbless(&[&["inspect", "tests/guests/allocating.wasm", "--limit", limit], flags].concat());
         let error = text(&inspect("functions=3").stderr);
         assert!(error.contains("ComponentTooLarge") && error.contains("limits.functions"), "{error}");
         assert_eq!(inspect("functions=50000").status.code(), Some(0));
@@ -60,7 +61,8 @@ fn a_limit_of_components_names_its_key_and_can_be_changed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_grant_raises_a_limit_for_its_applications_only() {
     let stage = Stage::new().await;
-    let grant = |packages: Value| stage.configure(&json!({}), &json!([{"packages": packages, "limits": {"memory": "128Mi"}}]));
+    let grant =
+        |packages: Value| stage.configure(&json!({}), &json!([{"packages": packages, "limits": {"memory": "128Mi"}}]));
     grant(json!(["trusted"]));
     stage.publish(&allocating("trusted"));
     stage.publish(&allocating("other"));

@@ -27,6 +27,7 @@ mod release;
 mod restart;
 mod runs;
 mod safety;
+mod std_crates;
 mod target;
 mod targets;
 mod world;

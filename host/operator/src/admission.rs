@@ -316,8 +316,7 @@ impl Webhook {
         let task = tokio::spawn(async move {
             let (_turn, services) = (turn, &self.shared.services);
             let keep = is_small(&package.source);
-            let (compiled, loan) =
-                services.library.open(&sandbox, Arc::unwrap_or_clone(package.source)).await?;
+            let (compiled, loan) = services.library.open(&sandbox, Arc::unwrap_or_clone(package.source)).await?;
             if keep {
                 let mut kept = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
                 kept.retain(|(digest, _)| *digest != package.digest);

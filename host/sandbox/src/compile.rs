@@ -72,11 +72,7 @@ struct Order {
 }
 
 impl ComponentCompiler {
-    pub(crate) fn new(
-        engine: Engine,
-        compiler: Compiler,
-        cache: Option<PathBuf>,
-    ) -> Result<Self, SandboxError> {
+    pub(crate) fn new(engine: Engine, compiler: Compiler, cache: Option<PathBuf>) -> Result<Self, SandboxError> {
         let cache = match cache.map(|path| Cache::open(path, &engine)).transpose() {
             Err(SandboxError::Cache { path, source, .. }) if barbless_domain::error::is_out_of_space(&source) => {
                 tracing::warn!(path, error = %source, "the cache folder is full; compiled components are not cached");
@@ -151,7 +147,11 @@ impl ComponentCompiler {
         }
     }
 
-    async fn in_child(mut command: tokio::process::Command, wasm: &[u8], limits: &GuestLimits) -> Result<Vec<u8>, LoadError> {
+    async fn in_child(
+        mut command: tokio::process::Command,
+        wasm: &[u8],
+        limits: &GuestLimits,
+    ) -> Result<Vec<u8>, LoadError> {
         let broken = |source| LoadError::Compiler { source };
         let component_bytes = limits.component_bytes.max(wasm.len() as u64);
         let order = Order { limits: GuestLimits { component_bytes, ..GuestLimits::clone(limits) } };

@@ -172,7 +172,8 @@ impl Sandbox {
         let limits = Arc::new(config.limits);
         let workshop = ComponentCompiler::new(machine.wasmtime().clone(), config.compiler, config.cache)?;
         let (linkers, lanes) = Default::default();
-        let inner = Inner { machine, limits: Arc::clone(&limits), workshop, linkers, lanes, evaluator: OnceCell::new() };
+        let inner =
+            Inner { machine, limits: Arc::clone(&limits), workshop, linkers, lanes, evaluator: OnceCell::new() };
         Ok(Self { inner: Arc::new(inner), overrides: LimitOverrides::default(), limits })
     }
 

@@ -99,7 +99,10 @@ fn stopped(stop: &Stop, limits: &GuestLimits) -> RunEnd {
 /// Two limits of wasmtime 48 have no type of their own. A test for each fails when the words change.
 fn untyped(message: &str) -> Option<Stop> {
     if message.contains("fuel allocated for hostcalls has been exhausted") {
-        return Some(Stop::BadOutput(format!("one host call transferred more bytes than allowed ({})", Limit::CallSize)));
+        return Some(Stop::BadOutput(format!(
+            "one host call transferred more bytes than allowed ({})",
+            Limit::CallSize
+        )));
     }
     message.contains("store handle limit exceeded").then_some(Stop::Handles)
 }

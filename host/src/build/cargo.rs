@@ -1,13 +1,14 @@
 //! Runs cargo, with bounds on its time and on what is kept of its output.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::toolchain::TARGET;
+use super::target::Target;
 use super::{BuildError, Toolchain};
 
 /// What is kept of the beginning of the output, where the first error is, and of its end, where the summary is.
@@ -20,6 +21,8 @@ const MESSAGE_BYTES_MAX: u64 = 4 << 20;
 /// A quarter of the usual stack of a guest, which is still half of what the host allows its own frames. The stack comes
 /// first in memory: the smaller it is, the more of what a run touches lies in the part that the host keeps ready.
 const RUSTFLAGS: &str = "-C link-arg=-zstack-size=262144";
+
+const MESSAGES: &str = "json-render-diagnostics";
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -40,12 +43,40 @@ pub(super) struct Run<'a> {
     pub(super) target_dir: &'a Path,
     pub(super) locked: bool,
     pub(super) timeout: Duration,
+    /// The digests of the crate and its path dependencies, by name.
+    pub(super) crates: &'a BTreeMap<String, String>,
+    /// Compile the crate itself even if its digest is unchanged.
+    pub(super) recompile: bool,
 }
 
 impl Run<'_> {
     /// Builds the core module and gives its path.
-    pub(super) fn build(&self, toolchain: &Toolchain) -> Result<PathBuf, BuildError> {
-        let mut command = self.command(toolchain);
+    ///
+    /// Cargo decides by timestamps, and takes two crates of one name for the same in a shared target folder. So the folder
+    /// notes the digest of each crate that it has compiled, and a crate with another digest is cleaned first.
+    pub(super) fn build(&self, toolchain: &Toolchain, target: Target) -> Result<PathBuf, BuildError> {
+        let output = self.target_dir.join(target.triple());
+        let note = |name: &str| output.join(format!("{name}.barbless-digest"));
+        for (name, digest) in self.crates {
+            let is_current = fs::read_to_string(note(name)).is_ok_and(|noted| noted == *digest);
+            if output.is_dir() && (!is_current || self.recompile && name == self.name) {
+                // It fails for a crate that the build does not use; other failures repeat in the build.
+                let _ = self.run(self.command(toolchain, target, &["clean", "--package", name]));
+            }
+        }
+        let mut command = self.command(toolchain, target, &["build", "--lib", "--message-format", MESSAGES]);
+        if matches!(toolchain, Toolchain::FromSource { .. }) {
+            command.arg("-Zbuild-std=std,panic_abort");
+        }
+        let module = self.run(command);
+        for (name, digest) in self.crates {
+            // Without its note, a crate is only compiled once more.
+            let _ = fs::write(note(name), digest);
+        }
+        module
+    }
+
+    fn run(&self, mut command: Command) -> Result<PathBuf, BuildError> {
         let program = PathBuf::from(command.get_program());
         let mut child = command.spawn().map_err(|source| BuildError::Spawn { program: program.clone(), source })?;
         let module = child.stdout.take().map(|stdout| {
@@ -66,7 +97,7 @@ impl Run<'_> {
         }
     }
 
-    fn command(&self, toolchain: &Toolchain) -> Command {
+    fn command(&self, toolchain: &Toolchain, target: Target, arguments: &[&str]) -> Command {
         let mut command = match toolchain {
             Toolchain::Ready { cargo } => Command::new(cargo),
             Toolchain::FromSource { cargo, rustc, linker } => {
@@ -78,19 +109,8 @@ impl Run<'_> {
                 command
             }
         };
-        command.args([
-            "build",
-            "--release",
-            "--lib",
-            "--message-format",
-            "json-render-diagnostics",
-            "--target",
-            TARGET,
-        ]);
+        command.args(arguments).args(["--release", "--target", target.triple()]);
         command.arg("--target-dir").arg(self.target_dir);
-        if matches!(toolchain, Toolchain::FromSource { .. }) {
-            command.arg("-Zbuild-std=std,panic_abort");
-        }
         if self.locked {
             command.arg("--locked");
         }

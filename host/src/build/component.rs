@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
+use wasm_encoder::{ComponentSection as _, CustomSection};
+use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, DecodedWasm};
 
 use super::BuildError;
@@ -38,13 +39,24 @@ pub(super) fn encode(name: &str, module: &[u8]) -> Result<Vec<u8>, BuildError> {
     }
 }
 
-/// Puts a component in place in one step, with the time at which its build began.
-pub(super) fn put(out: &Path, component: &[u8], begun_at: SystemTime) -> Result<(), BuildError> {
+/// The content of the last custom section with this name.
+pub(super) fn section<'a>(component: &'a [u8], name: &str) -> Option<&'a [u8]> {
+    let sections = Parser::new(0).parse_all(component).map_while(Result::ok).filter_map(|payload| match payload {
+        Payload::CustomSection(section) if section.name() == name => Some(section.data()),
+        _ => None,
+    });
+    sections.last()
+}
+
+pub(super) fn add_section(component: &mut Vec<u8>, name: &str, data: &[u8]) {
+    CustomSection { name: name.into(), data: data.into() }.append_to_component(component);
+}
+
+/// Puts a component in place in one step.
+pub(super) fn put(out: &Path, component: &[u8]) -> Result<(), BuildError> {
     let write = |source| BuildError::Write { path: out.to_owned(), source };
     let temporary = temporary_name(out);
-    let written = fs::write(&temporary, component)
-        .and_then(|()| fs::File::options().write(true).open(&temporary)?.set_modified(begun_at))
-        .and_then(|()| fs::rename(&temporary, out));
+    let written = fs::write(&temporary, component).and_then(|()| fs::rename(&temporary, out));
     if written.is_err() {
         // Best effort: the error that matters is the one of writing.
         let _ = fs::remove_file(&temporary);

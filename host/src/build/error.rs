@@ -22,7 +22,7 @@ pub enum BuildError {
         manifest: PathBuf,
     },
     /// Nothing on this machine compiles for wasm.
-    #[error("no Rust toolchain for wasm32-unknown-unknown was found")]
+    #[error("no Rust toolchain for the WebAssembly target was found")]
     NoToolchain {
         /// What was tried, in order.
         tried: Vec<Tried>,
@@ -144,8 +144,8 @@ impl BuildError {
     }
 }
 
-const INSTALL: &str = "install one of these:\n- with rustup: `rustup target add wasm32-unknown-unknown`\n- on Debian: `apt-get install \
-     rustc-web cargo-web rust-web-src lld` (the standard library is then built from source)";
+const INSTALL: &str = "install one of these:\n- with rustup: `rustup target add wasm32-unknown-unknown wasm32-wasip2`\n- on \
+     Debian, for hooks without WASI: `apt-get install rustc-web cargo-web rust-web-src lld`";
 
 /// A toolchain that could not be used.
 #[derive(Debug, Clone, PartialEq, Eq)]

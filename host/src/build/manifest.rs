@@ -1,4 +1,4 @@
-//! Reads names and path dependencies from a `Cargo.toml`, so that an up-to-date component needs no cargo.
+//! Reads the name and path dependencies from a `Cargo.toml`, so that an up-to-date component needs no cargo.
 
 use std::path::Path;
 use std::{fs, io};
@@ -6,28 +6,25 @@ use std::{fs, io};
 use toml::{Table, Value};
 
 use super::BuildError;
+use super::target::Target;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Names {
-    /// Name of the package, and of the component.
-    pub(super) package: String,
-    /// Name of the library, and of the files of the compiler.
-    pub(super) library: String,
-}
-
-pub(super) fn read(manifest: &Path) -> Result<Names, BuildError> {
+/// The name of the package, and the target if `[package.metadata.barbless]` chooses one.
+pub(super) fn read(manifest: &Path) -> Result<(String, Option<Target>), BuildError> {
     let unreadable = |source| BuildError::Read { path: manifest.to_owned(), source };
     let text = fs::read_to_string(manifest).map_err(unreadable)?;
     let table = text.parse().map_err(|error: toml::de::Error| unreadable(io::Error::other(error)))?;
-    names(&table).ok_or_else(|| BuildError::NoPackageName { manifest: manifest.to_owned() })
+    let name = name(&table).ok_or_else(|| BuildError::NoPackageName { manifest: manifest.to_owned() })?;
+    let chosen = table.get("package").and_then(|it| it.get("metadata")?.get("barbless")?.get("target"));
+    let target = chosen.map(|it| {
+        let why = "package.metadata.barbless.target must be \"wasm32-unknown-unknown\" or \"wasm32-wasip2\"";
+        it.as_str().and_then(Target::parse).ok_or_else(|| unreadable(io::Error::other(why)))
+    });
+    Ok((name.to_owned(), target.transpose()?))
 }
 
-/// The names in a manifest. They become parts of paths, so only what cargo allows is accepted.
-pub(super) fn names(manifest: &Table) -> Option<Names> {
-    let name = |section| manifest.get(section)?.get("name")?.as_str().filter(|name| is_plain(name));
-    let package = name("package")?;
-    let library = name("lib").map_or_else(|| package.replace('-', "_"), str::to_owned);
-    Some(Names { package: package.to_owned(), library })
+/// The name of the package. It becomes part of paths, so only what cargo allows is accepted.
+pub(super) fn name(manifest: &Table) -> Option<&str> {
+    manifest.get("package")?.get("name")?.as_str().filter(|name| is_plain(name))
 }
 
 /// The `path` of every dependency, including those of targets, patches and the workspace.

@@ -7,17 +7,19 @@ use std::time::{Duration, SystemTime};
 use super::*;
 
 #[test]
-fn the_names_of_a_manifest_are_found_whatever_else_stands_in_it() {
-    let names = |text: &str| manifest::names(&text.parse().unwrap()).map(|names| (names.package, names.library));
-    let pair = |package: &str, library: &str| Some((package.to_owned(), library.to_owned()));
-    assert_eq!(names("[package]\nname = \"my-hooks\" # comment"), pair("my-hooks", "my_hooks"));
-    assert_eq!(names("[lib]\nname='x'\n[package]\nversion = \"1\"\n  name=\"y\""), pair("y", "x"));
-    assert_eq!(names("[dependencies]\nname = \"other\"\n[package]\nname = \"z\""), pair("z", "z"));
-    assert_eq!(names("[[bin]]\nname = \"tool\""), None);
-    assert_eq!(names("[package]\nname = \"../../etc/passwd\""), None);
-    assert_eq!(names("[package]\nname = \"\""), None);
-    assert_eq!(names("package = { name = \"inline\" }\nlib.name = \"dotted\""), pair("inline", "dotted"));
-    assert_eq!(names(""), None);
+fn the_name_of_a_manifest_is_found_whatever_else_stands_in_it() {
+    for (text, name) in [
+        ("[package]\nname = \"my-hooks\" # comment", Some("my-hooks")),
+        ("[lib]\nname='x'\n[package]\nversion = \"1\"\n  name=\"y\"", Some("y")),
+        ("[dependencies]\nname = \"other\"\n[package]\nname = \"z\"", Some("z")),
+        ("[[bin]]\nname = \"tool\"", None),
+        ("[package]\nname = \"../../etc/passwd\"", None),
+        ("[package]\nname = \"\"", None),
+        ("package = { name = \"inline\" }\nlib.name = \"dotted\"", Some("inline")),
+        ("", None),
+    ] {
+        assert_eq!(manifest::name(&text.parse().unwrap()), name, "{text}");
+    }
 }
 
 #[test]
@@ -40,46 +42,85 @@ fn set_age(path: &Path, age_s: u64) {
     fs::File::options().write(true).open(path).and_then(|file| file.set_modified(modified)).expect("a time");
 }
 
-#[test]
-fn a_component_is_up_to_date_until_a_source_is_as_new() {
-    let root = tempfile::tempdir().expect("a folder");
-    let dir = root.path();
-    let write_text = |path: &str, text: &str, age_s: u64| {
-        let path = dir.join(path);
-        fs::create_dir_all(path.parent().expect("not the root")).expect("a folder");
-        fs::write(&path, text).expect("a file");
-        set_age(&path, age_s);
-    };
-    let write = |path: &str, age_s: u64| write_text(path, "x", age_s);
-    let names = manifest::names(&"[package]\nname = \"x\"".parse().unwrap()).expect("names");
-    let check = || sources::is_up_to_date(&dir.join("x.wasm"), dir, &dir.join("target"), &names);
-    write("Cargo.toml", 100);
-    write("src/deep/lib.rs", 100);
-    assert!(!check(), "there is no component");
-    write("x.wasm", 50);
-    assert!(check());
-    write("src/deep/lib.rs", 10);
-    assert!(!check(), "a source is newer");
-    write("x.wasm", 5);
-    assert!(check());
-    write_text("Cargo.toml", "[dependencies]\ny = { path = \"sdk\" }\n", 100);
-    write("sdk/src/lib.rs", 10);
-    assert!(check());
-    write("sdk/src/lib.rs", 2);
-    assert!(!check(), "a path dependency is newer");
-    write("sdk/src/lib.rs", 10);
-    write("Cargo.lock", 1);
-    assert!(!check(), "the lock file is newer");
-    write("x.wasm", 0);
+/// A crate `x` in `hooks/x`, with a path dependency that has another.
+fn crates() -> Fixture {
+    let fixture = Fixture::new("exit 1");
+    fixture.write("package/hooks/x/Cargo.toml", "package.name = 'x'\ndependencies.y.path = '../../y'");
+    fixture.write("package/y/Cargo.toml", "package.name = 'y'\ndependencies.z.path = 'z'");
+    fixture.write("package/y/z/Cargo.toml", "package.name = 'z'\ndev-dependencies.y.path = '..'");
+    for file in ["hooks/x/Cargo.lock", "hooks/x/src/deep/a.rs", "y/src/lib.rs", "y/z/src/lib.rs", "included.txt"] {
+        fixture.write(&format!("package/{file}"), "");
+    }
+    fixture
+}
 
-    // With a note of the compiler, what it names counts, and what is gone is a change.
-    let dependency = dir.join("dependency.rs");
-    fs::create_dir_all(dir.join("target/wasm32-unknown-unknown/release")).expect("a folder");
-    let note = format!("/t/x.wasm: {}\n", dependency.display());
-    fs::write(dir.join("target/wasm32-unknown-unknown/release/x.d"), note).expect("a file");
-    assert!(!check(), "the dependency is gone");
-    write("dependency.rs", 10);
-    assert!(check());
+#[test]
+fn a_component_is_stale_when_the_content_of_a_source_changes() {
+    let original = crates();
+    let note = format!("/t/x.wasm: {0}/hooks/x/src/lib.rs {0}/included.txt\n", original.path("package").display());
+    original.write("target/x.d", note);
+    let mut component = component::encode("x", &module()).unwrap();
+    let sources = Sources::read(&original.path("package/hooks/x"));
+    sources.stamp(&mut component, &original.path("target/x.wasm"), &original.path("target"));
+    assert!(component::encode("x", &component).is_ok(), "it is still valid");
+
+    // Each copy has other paths and timestamps.
+    let is_up_to_date_after = |file: &str| {
+        let copy = crates();
+        let path = format!("package/{file}");
+        copy.write(&path, fs::read_to_string(copy.path(&path)).unwrap_or_default() + "\n");
+        set_age(&copy.path(&path), 1000);
+        Sources::read(&copy.path("package/hooks/x")).built(&component, &copy.path("package/hooks/x.wasm"))
+    };
+    for file in ["hooks/x/README.md", "hooks/x/src/.lib.rs.swp", "y/target/a.rs"] {
+        assert!(is_up_to_date_after(file), "{file}");
+    }
+    let own = ["Cargo.toml", "Cargo.lock", "build.rs", "src/lib.rs", "src/deep/a.rs", "src/new.rs"];
+    let others = ["y/Cargo.toml", "y/src/lib.rs", "y/z/src/lib.rs", "included.txt"];
+    for file in own.map(|it| format!("hooks/x/{it}")).into_iter().chain(others.map(str::to_owned)) {
+        assert!(!is_up_to_date_after(&file), "{file}");
+    }
+}
+
+#[test]
+fn a_component_without_a_digest_is_up_to_date_until_a_source_is_newer() {
+    let fixture = crates();
+    let path = fixture.path("package/hooks/x.wasm");
+    let component = component::encode("x", &module()).unwrap();
+    fixture.write("package/hooks/x.wasm", &component);
+    let is_up_to_date = || Sources::read(&fixture.path("package/hooks/x")).built(&component, &path);
+    let later = SystemTime::now() + Duration::from_secs(60);
+    fs::File::options().write(true).open(&path).unwrap().set_modified(later).unwrap();
+    assert!(is_up_to_date());
+    set_age(&path, 60);
+    assert!(!is_up_to_date());
+}
+
+#[test]
+fn only_the_failure_of_a_dependency_is_a_reason_to_try_wasi() {
+    for (output, is_dependency) in [
+        ("error: could not compile `getrandom` (lib) due to 1 previous error", true),
+        ("error: failed to run custom build command for `ring v0.17.0`", true),
+        ("error: could not compile `x` (lib) due to 1 previous error", false),
+        ("error: failed to run custom build command for `x v0.1.0 (/x)`", false),
+        ("error: no matching package named `y` found", false),
+    ] {
+        assert_eq!(target::dependency_failed(output, "x"), is_dependency, "{output}");
+    }
+}
+
+#[test]
+fn the_manifest_can_choose_the_target() {
+    let fixture = Fixture::new(GOOD_CARGO);
+    fixture.write("bin/module.wasm", module());
+    let build = |target: &str| {
+        let manifest = format!("package = {{name = 'x', metadata.barbless.target = '{target}'}}");
+        fixture.write("package/hooks/x/Cargo.toml", manifest);
+        fixture.build(|_| {}).map(|_| fs::read_to_string(fixture.path("bin/arguments")).unwrap())
+    };
+    assert!(build("wasm32-wasip2").unwrap().contains("--target wasm32-wasip2"));
+    let error = barbless_engine::report::chain(&build("wasi").unwrap_err());
+    assert!(error.contains("Cargo.toml") && error.contains("must be \"wasm32-unknown-unknown\" or"), "{error}");
 }
 
 #[test]
@@ -128,14 +169,12 @@ fn a_module_without_a_world_is_no_component() {
 fn a_component_is_put_in_place_whole_and_nothing_is_left_behind() {
     let root = tempfile::tempdir().expect("a folder");
     let out = root.path().join("x.wasm");
-    let begun_at = SystemTime::now() - Duration::from_secs(60);
-    component::put(&out, b"one", begun_at).expect("written");
-    component::put(&out, b"two", begun_at).expect("written again");
+    component::put(&out, b"one").expect("written");
+    component::put(&out, b"two").expect("written again");
     assert_eq!(fs::read(&out).expect("read"), b"two");
-    assert!(fs::metadata(&out).and_then(|it| it.modified()).expect("a time") <= begun_at + Duration::from_millis(1));
     assert_eq!(fs::read_dir(root.path()).expect("read").count(), 1);
     let missing = root.path().join("missing/x.wasm");
-    assert_eq!(component::put(&missing, b"x", begun_at).expect_err("no folder").reason(), "BuildOutputUnwritable");
+    assert_eq!(component::put(&missing, b"x").expect_err("no folder").reason(), "BuildOutputUnwritable");
 }
 
 #[test]
@@ -228,9 +267,6 @@ echo '{"reason":"compiler-artifact","manifest_path":"'$PWD'/Cargo.toml","filenam
 fn a_crate_becomes_a_component_once() {
     let fixture = Fixture::new(GOOD_CARGO);
     fixture.write("bin/module.wasm", module());
-    for source in ["package/hooks/x/Cargo.toml", "package/hooks/x/src/lib.rs"] {
-        set_age(&fixture.path(source), 10);
-    }
     assert!(has_sources(&fixture.path("package")));
     let [built] = &fixture.build(|_| {}).expect("built")[..] else { panic!("one component") };
     let component = fs::read(fixture.path("package/hooks/x-hooks.wasm")).expect("the component");
@@ -245,8 +281,6 @@ fn a_crate_becomes_a_component_once() {
     assert!(again[0].skipped);
     assert_eq!(again[0].digest, built.digest);
     assert!(!fixture.build(|options| options.force = true).expect("built")[0].skipped);
-    // The clock of a file system is coarse: what is written in the same tick may look older.
-    set_age(&fixture.path("package/hooks/x-hooks.wasm"), 1);
     fixture.write("package/hooks/x/src/lib.rs", "// changed");
     assert!(!fixture.build(|_| {}).expect("built")[0].skipped);
 }

@@ -8,9 +8,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::target::Target;
 use super::{BuildError, Tried};
-
-pub(super) const TARGET: &str = "wasm32-unknown-unknown";
 
 const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 const DEBIAN_CARGO: &str = "/usr/bin/cargo";
@@ -34,7 +33,7 @@ pub enum Toolchain {
     },
 }
 
-/// Finds the first that can be used. `dir` matters because rustup chooses by folder.
+/// Finds the first that can be used for the bare target. `dir` matters because rustup chooses by folder.
 pub(super) fn find(dir: &Path, search_path: &OsStr) -> Result<Toolchain, BuildError> {
     let mut tried = Vec::new();
     let mut attempt = |toolchain: &str, result: Result<Toolchain, String>| match result {
@@ -44,19 +43,21 @@ pub(super) fn find(dir: &Path, search_path: &OsStr) -> Result<Toolchain, BuildEr
             None
         }
     };
-    let found = attempt("rustc and cargo on the search path", ready(dir, search_path))
+    let found = attempt("rustc and cargo on the search path", ready(dir, search_path, Target::Bare))
         .or_else(|| attempt("/usr/bin/rustc with the source of the standard library", from_source(dir, search_path)));
     found.ok_or(BuildError::NoToolchain { tried })
 }
 
-fn ready(dir: &Path, search_path: &OsStr) -> Result<Toolchain, String> {
+/// WASI needs a ready standard library, because that includes a C library.
+pub(super) fn ready(dir: &Path, search_path: &OsStr, target: Target) -> Result<Toolchain, String> {
+    let target = target.triple();
     let rustc = on_path("rustc", search_path).ok_or("no rustc")?;
     let cargo = on_path("cargo", search_path).ok_or("no cargo")?;
-    let libraries = print(&rustc, dir, &["--print", "target-libdir", "--target", TARGET])?;
+    let libraries = print(&rustc, dir, &["--print", "target-libdir", "--target", target])?;
     if has_core(Path::new(&libraries)) {
         Ok(Toolchain::Ready { cargo })
     } else {
-        Err(format!("{} has no standard library for {TARGET}", rustc.display()))
+        Err(format!("{} has no standard library for {target}", rustc.display()))
     }
 }
 

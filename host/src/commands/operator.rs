@@ -15,7 +15,8 @@ pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
     let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let config = Config::new(args, client.default_namespace())?;
     let sandbox =
-        setup::sandbox(config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?.with_overrides(args.limits.overrides());
+        setup::sandbox(config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?
+            .with_overrides(args.limits.overrides());
     let mut interrupted = std::pin::pin!(barbless_engine::process::interrupted());
     let operator = tokio::select! {
         biased;

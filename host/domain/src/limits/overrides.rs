@@ -247,7 +247,8 @@ mod tests {
 
     #[test]
     fn values_have_the_units_of_kubernetes() {
-        for (text, bytes) in [("128Mi", 128 * MIB), ("1.5Gi", 1536 * MIB), ("500M", 500_000_000), ("2097152", 2 * MIB)] {
+        for (text, bytes) in [("128Mi", 128 * MIB), ("1.5Gi", 1536 * MIB), ("500M", 500_000_000), ("2097152", 2 * MIB)]
+        {
             assert_eq!(limits("memory", text).unwrap().memory_bytes, bytes, "{text}");
         }
         assert_eq!(limits("cpuTime", "1m30s").unwrap().cpu_ms, 90_000);

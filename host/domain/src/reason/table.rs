@@ -137,8 +137,8 @@ pub const AREAS: &[Area] = &[
         row("ComponentEncodingFailed", Failed,
             "The WebAssembly module of a hook crate cannot be turned into a component."),
         row("GuestToolchainBroken", Failed, "A program of the Rust toolchain cannot be run."),
-        row("GuestToolchainMissing", Failed, "No Rust toolchain for `wasm32-unknown-unknown` was found.")
-            .fix("Run `rustup target add wasm32-unknown-unknown`."),
+        row("GuestToolchainMissing", Failed, "No Rust toolchain for the WebAssembly target was found.")
+            .fix("Run `rustup target add wasm32-unknown-unknown wasm32-wasip2`."),
         row("HookBuildTimedOut", Failed, "Building a hook crate exceeded the time limit."),
         row("HookDoesNotCompile", Failed, "A hook crate does not compile.")
             .fix("Fix the compiler errors in the message."),

@@ -126,7 +126,8 @@ impl Log {
         let dropped = std::mem::take(&mut lines.dropped);
         let mut all = std::mem::take(&mut lines.lines);
         if dropped > 0 {
-            let message = format!("the log of this run is full ({}): {dropped} more lines were dropped", Limit::LogSize);
+            let message =
+                format!("the log of this run is full ({}): {dropped} more lines were dropped", Limit::LogSize);
             all.push(LogLine { level: LogLevel::Warn, message, fields: Vec::new() });
         }
         all

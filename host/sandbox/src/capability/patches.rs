@@ -1,7 +1,7 @@
 //! `patch-collector`: operations are kept as the guest wrote them, and read as a whole after the run.
 
-use barbless_domain::limits::Limit;
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
+use barbless_domain::limits::Limit;
 use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
 use barbless_domain::run::{RunEnd, RunOutcome};
 use serde_json::Value;
@@ -95,7 +95,10 @@ impl State {
         }
         if bytes > limits.operation_bytes {
             let (number, max) = (patches.asked.len() + 1, limits.operation_bytes);
-            return refuse(format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()), Limit::OperationSize);
+            return refuse(
+                format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()),
+                Limit::OperationSize,
+            );
         }
         if patches.bytes.saturating_add(bytes) > limits.operations_bytes {
             let what = format!("all operations together have more than {} bytes", limits.operations_bytes);

@@ -53,7 +53,10 @@ fn text(function: &'static str, value: &impl Serialize, max: u64) -> Result<Stri
     let mut bounded = Bounded { bytes: Vec::new(), max: usize::try_from(max).unwrap_or(usize::MAX), full: false };
     let written = serde_json::to_writer(&mut bounded, value);
     if bounded.full {
-        let what = format!("'{function}' would return more than {max} bytes ({}); read single items or fields", Limit::CallSize);
+        let what = format!(
+            "'{function}' would return more than {max} bytes ({}); read single items or fields",
+            Limit::CallSize
+        );
         return Err(Stop::Denied(what).into());
     }
     written?;

@@ -60,7 +60,8 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let client = local_cluster::client_of(&devcluster);
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
     let sandbox =
-        setup::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?.with_overrides(args.limits.overrides());
+        setup::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?
+            .with_overrides(args.limits.overrides());
     let operator = Box::pin(Operator::start(client, sandbox, config(args, &local, scratch.path())?)).await?;
     ui.heading(&format!("platform {}", args.package.display()));
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
