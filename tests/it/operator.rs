@@ -16,7 +16,6 @@ mod packages;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use barbless::cli::{Cli, Command};
 use barbless::operator::{Config, Operator, Shared};
@@ -30,22 +29,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::target::Target;
+pub(crate) use crate::world::{PATIENCE, eventually};
 use crate::world::{component, sandbox};
-
-/// Long enough for a busy machine; nothing waits for it unless something is wrong.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
-
-/// Asks until the answer is `Ok`; the last `Err` is shown if it never is.
-pub(crate) async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    loop {
-        match Box::pin(ask()).await {
-            Ok(answer) => return answer,
-            Err(why) => assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}: {why}"),
-        }
-        tokio::time::sleep(Duration::from_millis(40)).await;
-    }
-}
 
 /// A package with the ConfigMap `<application>-config` and no hooks; `more` is added to its manifest.
 pub(crate) fn plain(name: &str, version: &str, more: &str) -> PackageSource {

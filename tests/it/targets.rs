@@ -4,7 +4,7 @@
 //! [`SCENARIOS`], [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] select the tests of the last two. No test is retried.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
@@ -127,7 +127,7 @@ fn all_passes() {
     problems.extend(faults.repeated_writes());
     problems.extend(deleted_only_under_faults(&faults, &devcluster));
 
-    say(&format!("targets: {}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary()));
+    println!("targets: {}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary());
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
@@ -179,7 +179,7 @@ impl Pass {
         // Without a name the harness would run everything.
         assert!(!tests.is_empty(), "{name}: no test is selected");
         let threads = threads_per_core * std::thread::available_parallelism().map_or(1, usize::from).min(4);
-        say(&format!("pass: {name}, {} tests on {threads} threads", tests.len()));
+        println!("pass: {name}, {} tests on {threads} threads", tests.len());
         let (begun, log) = (Instant::now(), tempfile::NamedTempFile::new().unwrap());
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["--exact", "--color=never", &format!("--test-threads={threads}")]).args(tests);
@@ -188,7 +188,7 @@ impl Pass {
         // The child ends when this is closed, which `wait` would do.
         let input = child.stdin.take();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-        let output = lines.inspect(|line| say(line)).collect::<Vec<_>>().join("\n");
+        let output = lines.inspect(|line| println!("{line}")).collect::<Vec<_>>().join("\n");
         let exited_well = child.wait().unwrap().success();
         drop(input);
         let (tests, log) = (tests.iter().map(|&name| name.to_owned()).collect(), std::fs::read_to_string(log).unwrap());
@@ -227,10 +227,6 @@ impl Pass {
         let unchecked = unchecked.map(|test| format!("{test} leaks its target, so its writes were not checked"));
         self.logged(TWICE).map(|write| format!("written twice: {write}")).chain(unchecked).collect()
     }
-}
-
-fn say(line: &str) {
-    writeln!(std::io::stdout(), "{line}").unwrap();
 }
 
 #[test]

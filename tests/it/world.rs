@@ -24,11 +24,22 @@ use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::operator::eventually;
 use crate::target::Target;
 
 /// Long enough for a busy machine; nothing waits for it unless something is wrong.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Asks until the answer is `Ok`; the last `Err` is shown if it never is.
+pub(crate) async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Result<T, String>) -> T {
+    let deadline = tokio::time::Instant::now() + PATIENCE;
+    loop {
+        match Box::pin(ask()).await {
+            Ok(answer) => return answer,
+            Err(why) => assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}: {why}"),
+        }
+        tokio::time::sleep(Duration::from_millis(40)).await;
+    }
+}
 
 /// The folder of the repository.
 pub(crate) fn root() -> PathBuf {
