@@ -48,10 +48,10 @@ spec:
         description: Auto-generated derived type for ApplicationSpec via `CustomResource`
         properties:
           spec:
-            description: What a user wants of an application.
+            description: "The desired state of an application: an installed instance of a package."
             properties:
               maintenance:
-                description: A kind of maintenance.
+                description: A maintenance mode.
                 enum:
                 - NoResourceReconciliation
                 nullable: true
@@ -63,8 +63,8 @@ spec:
                 type: string
               packageRepositoryName:
                 description: >-
-                  Repository that has the package; `local`, the folders of the operator, if
-                  absent.
+                  PackageRepository that provides the package. Defaults to `local`, the
+                  operator's package folders.
                 maxLength: 253
                 minLength: 1
                 nullable: true
@@ -75,16 +75,16 @@ spec:
                 minLength: 1
                 type: string
               releaseChannel:
-                description: Channel that the version was taken from; for information.
+                description: Release channel that the version came from. Informational only.
                 nullable: true
                 type: string
               resourceRequests:
-                description: Replicas and resources of workloads, over those of the package.
+                description: Overrides for the replicas and container resources of the package's workloads.
                 items:
                   description: Replicas and resources of one workload.
                   properties:
                     containers:
-                      description: Its containers.
+                      description: Resource overrides by container.
                       items:
                         description: Resources of one container.
                         properties:
@@ -111,10 +111,10 @@ spec:
                       - CronJob
                       type: string
                     name:
-                      description: Its name.
+                      description: Name of the workload.
                       type: string
                     replicas:
-                      description: Its replicas.
+                      description: Number of replicas.
                       format: int32
                       minimum: 0.0
                       nullable: true
@@ -136,9 +136,9 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               settingsFrom:
-                description: >-
-                  Secrets and ConfigMaps of the namespace that hold settings. They are merged in
-                  order, beneath `settings`.
+                description: |-
+                  Secrets and ConfigMaps in the same namespace that hold settings. They are merged in order; `settings` takes
+                  precedence.
                 items:
                   description: A key of a Secret or ConfigMap that holds settings.
                   properties:
@@ -182,20 +182,20 @@ spec:
                 description: Accepted for compatibility with Deckhouse. Has no effect.
                 type: number
               update:
-                description: How new versions are taken.
+                description: "Automatic update policy. Has no effect: change `packageVersion` to update."
                 nullable: true
                 properties:
                   blockOnAlerts:
-                    description: Alerts that stop an update.
+                    description: Alerts that block an update.
                     nullable: true
                     properties:
                       enabled:
                         default: false
-                        description: Whether alerts stop it.
+                        description: Whether alerts block updates.
                         type: boolean
                       severity:
                         default: 4
-                        description: Alerts up to this severity do; 0 is the worst.
+                        description: Alerts up to this severity level block updates; 0 is the most severe.
                         format: int32
                         maximum: 9.0
                         minimum: 0.0
@@ -203,16 +203,16 @@ spec:
                     type: object
                   mode:
                     default: AutoPatch
-                    description: Which new versions are taken by themselves.
+                    description: Which new versions are installed automatically.
                     enum:
                     - AutoPatch
                     - Auto
                     - Manual
                     type: string
                   windows:
-                    description: When; at any time if empty.
+                    description: Update windows. Empty means any time.
                     items:
-                      description: Hours at which updates happen.
+                      description: A time window for updates.
                       properties:
                         days:
                           description: Days of the week; all if empty.
@@ -229,7 +229,7 @@ spec:
                             type: string
                           type: array
                         from:
-                          description: Begin, `HH:MM` in UTC.
+                          description: Start, `HH:MM` in UTC.
                           pattern: ^(?:\d|[01]\d|2[0-3]):[0-5]\d$
                           type: string
                         to:
@@ -248,42 +248,42 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .packageName
-              message: "the field is immutable: make another Application"
+              message: "the field is immutable: create another Application"
               rule: self.packageName == oldSelf.packageName
             - fieldPath: .packageRepositoryName
-              message: "the field is immutable: change the PackageRepository, or make another Application"
+              message: "the field is immutable: change the PackageRepository, or create another Application"
               rule: "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')"
           status:
-            description: What has become of an application.
+            description: The observed state of an application.
             nullable: true
             properties:
               conditions:
-                description: In detail.
+                description: Conditions of the application.
                 items:
                   description: One condition, as `metav1.Condition`.
                   properties:
                     lastTransitionTime:
                       default: ""
-                      description: When the status changed last, RFC 3339.
+                      description: When the status last changed, RFC 3339.
                       type: string
                     message:
                       default: ""
-                      description: For users.
+                      description: Human-readable details.
                       type: string
                     observedGeneration:
-                      description: Generation that it is about.
+                      description: The generation that this condition describes.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
                       default: ""
-                      description: Stable reason.
+                      description: Stable reason code in CamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
                       type: string
                     type:
-                      description: Which.
+                      description: Type of the condition.
                       type: string
                   required:
                   - status
@@ -294,23 +294,25 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               currentVersion:
-                description: What is applied.
+                description: The applied package version.
                 nullable: true
                 properties:
                   channel:
-                    description: Channel.
+                    description: Release channel.
                     type: string
                   version:
                     default: ""
-                    description: Version.
+                    description: Package version.
                     type: string
                 type: object
               deletionStep:
-                description: How far a deletion has come; another process goes on there.
+                description: >-
+                  The current step of a deletion, from which a restarted operator or a new leader
+                  resumes.
                 nullable: true
                 type: string
               health:
-                description: "Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
+                description: "Health of the application's objects, worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
                 properties:
                   counts:
                     additionalProperties:
@@ -336,35 +338,35 @@ spec:
                     type: string
                 type: object
               lastAppliedConfiguration:
-                description: The effective settings of what is applied.
+                description: The effective settings that were last applied.
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
-                description: Generation of the object that this is about.
+                description: The generation that this status describes.
                 format: int64
                 nullable: true
                 type: integer
               recentRuns:
-                description: The last runs of hooks when the status changed last, the oldest first.
+                description: The most recent hook runs as of the last status change, oldest first.
                 items:
                   description: One run of a hook.
                   properties:
                     binding:
-                      description: Why it ran.
+                      description: The binding that triggered the run.
                       type: string
                     hook:
-                      description: The hook.
+                      description: Name of the hook.
                       type: string
                     id:
-                      description: Its number, for `barbless runs` and `barbless logs`.
+                      description: Run ID, for `barbless runs` and `barbless logs`.
                       format: int64
                       type: integer
                     result:
                       description: "`Succeeded`, or the reason of its failure."
                       type: string
                     startTime:
-                      description: When it began, RFC 3339.
+                      description: When the run started, RFC 3339.
                       type: string
                   required:
                   - binding
@@ -375,12 +377,12 @@ spec:
                   type: object
                 type: array
               summary:
-                description: In words.
+                description: A human-readable summary of the state.
                 nullable: true
                 properties:
                   message:
                     default: ""
-                    description: Why.
+                    description: The reason for the state.
                     type: string
                   state:
                     default: ""
@@ -388,15 +390,17 @@ spec:
                     type: string
                   tip:
                     default: ""
-                    description: What to do.
+                    description: Suggested next step.
                     type: string
                 type: object
               suspensionStep:
-                description: How far a suspension has come that has not ended; another process goes on there.
+                description: >-
+                  The current step of an unfinished suspension, from which a restarted operator
+                  or a new leader resumes.
                 nullable: true
                 type: string
               tracking:
-                description: How the last apply, rollback or removal goes on, or ended.
+                description: Progress or result of the last apply, rollback or removal.
                 properties:
                   completed:
                     minimum: 0.0
@@ -409,16 +413,16 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               urls:
-                description: Where users find it.
+                description: URLs of the application.
                 items:
-                  description: An address of an application.
+                  description: A URL of an application.
                   properties:
                     description:
                       default: ""
-                      description: What is there.
+                      description: What the URL serves.
                       type: string
                     url:
-                      description: The address.
+                      description: The URL.
                       type: string
                   required:
                   - url
@@ -430,9 +434,9 @@ spec:
         title: Application
         type: object
         x-kubernetes-validations:
-        - message: the name of an Application has 24 characters at most
+        - message: the name of an Application must be at most 24 characters
           rule: self.metadata.name.size() <= 24
-        - message: the name of an Application has no dots
+        - message: the name of an Application must not contain dots
           rule: "!self.metadata.name.contains('.')"
     served: true
     storage: true
@@ -469,11 +473,11 @@ spec:
         description: Auto-generated derived type for ApplicationPackageSpec via `CustomResource`
         properties:
           status:
-            description: Where a package is and what uses it.
+            description: The repositories that provide a package and the Applications that use it.
             nullable: true
             properties:
               availableRepositories:
-                description: Repositories that have it.
+                description: Repositories that provide the package.
                 items:
                   type: string
                 type: array
@@ -482,7 +486,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               instancesOverall:
-                description: How many they are.
+                description: Number of Applications that use the package.
                 format: int64
                 nullable: true
                 type: integer
@@ -550,7 +554,7 @@ spec:
           `CustomResource`
         properties:
           spec:
-            description: Which version of which package of which repository.
+            description: Identifies one version of a package in a repository.
             properties:
               packageName:
                 description: Name of the package.
@@ -579,16 +583,16 @@ spec:
             - packageVersion
             type: object
           status:
-            description: What is known about a version of a package.
+            description: The observed state of a package version.
             nullable: true
             properties:
               bundle:
-                description: Where the metadata was read.
+                description: The bundle that the metadata was read from.
                 nullable: true
                 properties:
                   digest:
                     description: >-
-                      Digest of its manifest in the registry. This is what is installed, wherever the
+                      Digest of its manifest in the registry. This is what is installed, even if the
                       tag moves.
                     nullable: true
                     type: string
@@ -599,32 +603,32 @@ spec:
                 - repository
                 type: object
               conditions:
-                description: In detail.
+                description: Conditions of the package version.
                 items:
                   description: One condition, as `metav1.Condition`.
                   properties:
                     lastTransitionTime:
                       default: ""
-                      description: When the status changed last, RFC 3339.
+                      description: When the status last changed, RFC 3339.
                       type: string
                     message:
                       default: ""
-                      description: For users.
+                      description: Human-readable details.
                       type: string
                     observedGeneration:
-                      description: Generation that it is about.
+                      description: The generation that this condition describes.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
                       default: ""
-                      description: Stable reason.
+                      description: Stable reason code in CamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
                       type: string
                     type:
-                      description: Which.
+                      description: Type of the condition.
                       type: string
                   required:
                   - status
@@ -635,7 +639,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: Generation of the object that this is about.
+                description: The generation that this status describes.
                 format: int64
                 nullable: true
                 type: integer
@@ -648,15 +652,15 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               usedBy:
-                description: Applications of this version.
+                description: Applications that use this version.
                 items:
                   description: An application.
                   properties:
                     name:
-                      description: Its name.
+                      description: Name of the Application.
                       type: string
                     namespace:
-                      description: Its namespace.
+                      description: Namespace of the Application.
                       type: string
                   required:
                   - name
@@ -664,7 +668,7 @@ spec:
                   type: object
                 type: array
               usedByCount:
-                description: How many they are.
+                description: Number of Applications that use this version.
                 format: int64
                 nullable: true
                 type: integer
@@ -716,32 +720,32 @@ spec:
         description: Auto-generated derived type for PackageRepositorySpec via `CustomResource`
         properties:
           spec:
-            description: Where packages come from.
+            description: An OCI registry that provides packages.
             properties:
               registry:
                 description: The registry.
                 properties:
                   ca:
-                    description: Certificate of its authority, PEM.
+                    description: CA certificate of the registry, in PEM.
                     nullable: true
                     type: string
                   dockerCfg:
-                    description: Credentials as in a docker configuration, in base64.
+                    description: Credentials as a base64-encoded Docker configuration.
                     nullable: true
                     type: string
                   login:
-                    description: Name to log in with.
+                    description: Username for the registry.
                     nullable: true
                     type: string
                   password:
-                    description: Password to log in with.
+                    description: Password for the registry.
                     nullable: true
                     type: string
                   repo:
-                    description: Its address and path.
+                    description: "Registry address and path: `HOST[:PORT]/PATH`."
                     type: string
                   scheme:
-                    description: A scheme of addresses.
+                    description: A URL scheme.
                     enum:
                     - HTTP
                     - HTTPS
@@ -752,7 +756,7 @@ spec:
                   shareCredentialsWith:
                     description: >-
                       Namespaces in which templates get the credentials, for image pull secrets; `*`
-                      matches any text.
+                      is a wildcard.
                     items:
                       type: string
                     type: array
@@ -761,43 +765,43 @@ spec:
                 type: object
               scanInterval:
                 default: 6h
-                description: How often it is looked through.
+                description: How often the registry is scanned.
                 pattern: ^(\d+h)?(\d+m)?(\d+s)?$
                 type: string
             required:
             - registry
             type: object
           status:
-            description: What was found in a repository.
+            description: The result of the last scan of a repository.
             nullable: true
             properties:
               conditions:
-                description: In detail.
+                description: Conditions of the repository.
                 items:
                   description: One condition, as `metav1.Condition`.
                   properties:
                     lastTransitionTime:
                       default: ""
-                      description: When the status changed last, RFC 3339.
+                      description: When the status last changed, RFC 3339.
                       type: string
                     message:
                       default: ""
-                      description: For users.
+                      description: Human-readable details.
                       type: string
                     observedGeneration:
-                      description: Generation that it is about.
+                      description: The generation that this condition describes.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
                       default: ""
-                      description: Stable reason.
+                      description: Stable reason code in CamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
                       type: string
                     type:
-                      description: Which.
+                      description: Type of the condition.
                       type: string
                   required:
                   - status
@@ -808,20 +812,20 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: For users.
+                description: Human-readable details.
                 type: string
               observedGeneration:
-                description: Generation that was scanned last.
+                description: The generation that was last scanned.
                 format: int64
                 nullable: true
                 type: integer
               packages:
-                description: Packages that it has.
+                description: Packages in the repository.
                 items:
                   description: A package of a repository.
                   properties:
                     name:
-                      description: Its name.
+                      description: Name of the package.
                       type: string
                     releaseChannels:
                       additionalProperties:
@@ -830,14 +834,14 @@ spec:
                       type: object
                     type:
                       default: ""
-                      description: Its type.
+                      description: Type of the package.
                       type: string
                   required:
                   - name
                   type: object
                 type: array
               packagesCount:
-                description: How many they are.
+                description: Number of packages.
                 format: int64
                 nullable: true
                 type: integer
@@ -845,7 +849,7 @@ spec:
                 description: "`Active`, or `Error` if the registry could not be listed."
                 type: string
               syncTime:
-                description: When it was looked through last, RFC 3339.
+                description: Time of the last scan, RFC 3339.
                 type: string
             type: object
         required:
@@ -853,9 +857,9 @@ spec:
         title: PackageRepository
         type: object
         x-kubernetes-validations:
-        - message: the name 'local' stands for the folders of the operator
+        - message: the name 'local' is reserved for the operator's folders
           rule: self.metadata.name != 'local'
-        - message: "the name is a label value: 63 characters at most"
+        - message: "the name is a label value: at most 63 characters"
           rule: self.metadata.name.size() <= 63
     served: true
     storage: true
@@ -903,11 +907,11 @@ spec:
         properties:
           spec:
             description: >-
-              A module that the operator has. The operator writes this; users write a
+              A module known to the operator. The operator writes this; users write a
               ModuleConfig.
             properties:
               critical:
-                description: It runs before all others.
+                description: Whether the module is critical. Critical modules run before all others.
                 type: boolean
               namespace:
                 description: The namespace of its release.
@@ -926,36 +930,36 @@ spec:
             - weight
             type: object
           status:
-            description: What has become of an application.
+            description: The observed state of an application.
             nullable: true
             properties:
               conditions:
-                description: In detail.
+                description: Conditions of the application.
                 items:
                   description: One condition, as `metav1.Condition`.
                   properties:
                     lastTransitionTime:
                       default: ""
-                      description: When the status changed last, RFC 3339.
+                      description: When the status last changed, RFC 3339.
                       type: string
                     message:
                       default: ""
-                      description: For users.
+                      description: Human-readable details.
                       type: string
                     observedGeneration:
-                      description: Generation that it is about.
+                      description: The generation that this condition describes.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
                       default: ""
-                      description: Stable reason.
+                      description: Stable reason code in CamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
                       type: string
                     type:
-                      description: Which.
+                      description: Type of the condition.
                       type: string
                   required:
                   - status
@@ -966,23 +970,25 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               currentVersion:
-                description: What is applied.
+                description: The applied package version.
                 nullable: true
                 properties:
                   channel:
-                    description: Channel.
+                    description: Release channel.
                     type: string
                   version:
                     default: ""
-                    description: Version.
+                    description: Package version.
                     type: string
                 type: object
               deletionStep:
-                description: How far a deletion has come; another process goes on there.
+                description: >-
+                  The current step of a deletion, from which a restarted operator or a new leader
+                  resumes.
                 nullable: true
                 type: string
               health:
-                description: "Health of its objects, the worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
+                description: "Health of the application's objects, worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
                 properties:
                   counts:
                     additionalProperties:
@@ -1008,35 +1014,35 @@ spec:
                     type: string
                 type: object
               lastAppliedConfiguration:
-                description: The effective settings of what is applied.
+                description: The effective settings that were last applied.
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
-                description: Generation of the object that this is about.
+                description: The generation that this status describes.
                 format: int64
                 nullable: true
                 type: integer
               recentRuns:
-                description: The last runs of hooks when the status changed last, the oldest first.
+                description: The most recent hook runs as of the last status change, oldest first.
                 items:
                   description: One run of a hook.
                   properties:
                     binding:
-                      description: Why it ran.
+                      description: The binding that triggered the run.
                       type: string
                     hook:
-                      description: The hook.
+                      description: Name of the hook.
                       type: string
                     id:
-                      description: Its number, for `barbless runs` and `barbless logs`.
+                      description: Run ID, for `barbless runs` and `barbless logs`.
                       format: int64
                       type: integer
                     result:
                       description: "`Succeeded`, or the reason of its failure."
                       type: string
                     startTime:
-                      description: When it began, RFC 3339.
+                      description: When the run started, RFC 3339.
                       type: string
                   required:
                   - binding
@@ -1047,12 +1053,12 @@ spec:
                   type: object
                 type: array
               summary:
-                description: In words.
+                description: A human-readable summary of the state.
                 nullable: true
                 properties:
                   message:
                     default: ""
-                    description: Why.
+                    description: The reason for the state.
                     type: string
                   state:
                     default: ""
@@ -1060,15 +1066,17 @@ spec:
                     type: string
                   tip:
                     default: ""
-                    description: What to do.
+                    description: Suggested next step.
                     type: string
                 type: object
               suspensionStep:
-                description: How far a suspension has come that has not ended; another process goes on there.
+                description: >-
+                  The current step of an unfinished suspension, from which a restarted operator
+                  or a new leader resumes.
                 nullable: true
                 type: string
               tracking:
-                description: How the last apply, rollback or removal goes on, or ended.
+                description: Progress or result of the last apply, rollback or removal.
                 properties:
                   completed:
                     minimum: 0.0
@@ -1081,16 +1089,16 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               urls:
-                description: Where users find it.
+                description: URLs of the application.
                 items:
-                  description: An address of an application.
+                  description: A URL of an application.
                   properties:
                     description:
                       default: ""
-                      description: What is there.
+                      description: What the URL serves.
                       type: string
                     url:
-                      description: The address.
+                      description: The URL.
                       type: string
                   required:
                   - url
@@ -1143,15 +1151,17 @@ spec:
         properties:
           spec:
             description: >-
-              What a user wants of the module of the same name, or of the global values if
+              The desired state of the module of the same name, or of the global values if
               the name is `global`.
             properties:
               enabled:
-                description: Whether the module runs; the platform decides if absent.
+                description: >-
+                  Whether the module is enabled. If unset, the platform's bundle and values
+                  decide.
                 nullable: true
                 type: boolean
               maintenance:
-                description: A kind of maintenance.
+                description: A maintenance mode.
                 enum:
                 - NoResourceReconciliation
                 nullable: true
@@ -1167,7 +1177,7 @@ spec:
                 description: Accepted for compatibility with Deckhouse. Has no effect.
                 type: string
               version:
-                description: Version of the schema that the settings are written in; the latest if absent.
+                description: Version of the schema that the settings are written in. Defaults to the latest.
                 format: int32
                 maximum: 1000000.0
                 minimum: 1.0
@@ -1175,7 +1185,9 @@ spec:
                 type: integer
             type: object
           status:
-            description: Whether a ModuleConfig was accepted. What became of the module is in its Module.
+            description: >-
+              Whether a ModuleConfig was accepted. The state of the module is in its Module
+              resource.
             nullable: true
             properties:
               conditions:
@@ -1185,26 +1197,26 @@ spec:
                   properties:
                     lastTransitionTime:
                       default: ""
-                      description: When the status changed last, RFC 3339.
+                      description: When the status last changed, RFC 3339.
                       type: string
                     message:
                       default: ""
-                      description: For users.
+                      description: Human-readable details.
                       type: string
                     observedGeneration:
-                      description: Generation that it is about.
+                      description: The generation that this condition describes.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
                       default: ""
-                      description: Stable reason.
+                      description: Stable reason code in CamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
                       type: string
                     type:
-                      description: Which.
+                      description: Type of the condition.
                       type: string
                   required:
                   - status
@@ -1215,10 +1227,10 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: Why it is refused.
+                description: Why the ModuleConfig was rejected.
                 type: string
               observedGeneration:
-                description: Generation of the object that this is about.
+                description: The generation that this status describes.
                 format: int64
                 nullable: true
                 type: integer
