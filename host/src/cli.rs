@@ -8,8 +8,6 @@ use barbless_domain::queue::Time;
 use barbless_engine::flags::duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::telemetry::LogFormat;
-
 mod debug;
 mod health;
 mod history;
@@ -91,6 +89,15 @@ pub enum Command {
     /// Compiles a component from standard input to standard output: the child process of the sandbox.
     #[command(hide = true)]
     CompileComponent,
+}
+
+/// Log format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum LogFormat {
+    /// Human-readable text.
+    Text,
+    /// One JSON object per line.
+    Json,
 }
 
 /// Output format.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use similar::TextDiff;
 
-use crate::commands::replay::text::{CYAN, GREEN, RED, RESET};
+use crate::output::{CYAN, GREEN, RED, RESET};
 
 /// Unchanged lines around a change.
 const CONTEXT: usize = 3;

@@ -6,6 +6,13 @@ use barbless_engine::report::Report;
 
 use crate::cli::Output;
 
+pub(crate) const RED: &str = "\u{1b}[31m";
+pub(crate) const GREEN: &str = "\u{1b}[32m";
+pub(crate) const YELLOW: &str = "\u{1b}[33m";
+pub(crate) const CYAN: &str = "\u{1b}[36m";
+pub(crate) const BOLD: &str = "\u{1b}[1m";
+pub(crate) const RESET: &str = "\u{1b}[0m";
+
 /// A document as YAML.
 ///
 /// # Errors

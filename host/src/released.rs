@@ -119,21 +119,3 @@ pub mod report {
 pub mod runs {
     pub use barbless_engine::run_store::{Archive, Inputs, RunLog, RunsError};
 }
-
-/// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
-pub(crate) const LOG_TARGETS: &[(&str, &[&str])] = &[
-    ("barbless::bundle", &["barbless_engine::bundle"]),
-    ("barbless::catalogue", &["barbless_operator::catalog"]),
-    ("barbless::debug", &["barbless_operator::inspect_api"]),
-    ("barbless::dev", &["barbless::commands::dev", "barbless::local_package"]),
-    ("barbless::driver", &["barbless_engine::reconciler"]),
-    ("barbless::health", &["barbless_engine::health"]),
-    ("barbless::https", &["barbless_operator::server"]),
-    ("barbless::metrics", &["barbless_engine::metrics"]),
-    ("barbless::modules", &["barbless_operator::module_controller"]),
-    (
-        "barbless::operator",
-        &["barbless_operator::controller", "barbless_operator::fleet", "barbless_operator::admission"],
-    ),
-    ("barbless::runs", &["barbless_engine::run_store"]),
-];

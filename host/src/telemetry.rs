@@ -11,8 +11,8 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, fmt};
 
+pub use crate::cli::LogFormat;
 use crate::cli::{Cli, Command};
-use crate::released::LOG_TARGETS;
 
 mod json;
 mod otlp;
@@ -24,14 +24,23 @@ const OPERATOR_FILTER: &str = "warn,barbless=info";
 /// What other commands log. They show what happens to an application in their own output.
 const COMMAND_FILTER: &str = "warn,barbless::application=off,barbless::hook=off";
 
-/// Log format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum LogFormat {
-    /// Human-readable text.
-    Text,
-    /// One JSON object per line.
-    Json,
-}
+/// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
+const LOG_TARGETS: &[(&str, &[&str])] = &[
+    ("barbless::bundle", &["barbless_engine::bundle"]),
+    ("barbless::catalogue", &["barbless_operator::catalog"]),
+    ("barbless::debug", &["barbless_operator::inspect_api"]),
+    ("barbless::dev", &["barbless::commands::dev", "barbless::local_package"]),
+    ("barbless::driver", &["barbless_engine::reconciler"]),
+    ("barbless::health", &["barbless_engine::health"]),
+    ("barbless::https", &["barbless_operator::server"]),
+    ("barbless::metrics", &["barbless_engine::metrics"]),
+    ("barbless::modules", &["barbless_operator::module_controller"]),
+    (
+        "barbless::operator",
+        &["barbless_operator::controller", "barbless_operator::fleet", "barbless_operator::admission"],
+    ),
+    ("barbless::runs", &["barbless_engine::run_store"]),
+];
 
 /// Sends the remaining spans when it is dropped.
 #[derive(Debug)]

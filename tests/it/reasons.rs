@@ -39,7 +39,7 @@ const OTHER_WORDS: &[&str] = &[
     // Keys of the template context, headings and other names.
     "Digests Enabled Images Instance Name Package Platform Registry Settings Version CRDs Cluster Deckhouse Default Events \
      Helm Help Kind Kubernetes KubernetesVersion Next Notes PlatformVersion Static StoredPatch Threads Unspecified \
-     Upgrade Wire",
+     Upgrade Wire Ki Mi Gi",
 ];
 
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.

@@ -25,7 +25,7 @@ use crate::output;
 use compared::{Comparison, Trace};
 
 mod compared;
-pub(crate) mod text;
+mod text;
 
 /// Bytes of a component that is read from a file; the sandbox has its own bound.
 const COMPONENT_BYTES: u64 = 64 * 1024 * 1024;

@@ -10,18 +10,12 @@ use barbless_engine::report::printable;
 use super::document::{Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, ProblemPart, counted};
 use super::steps::{Stage, short};
 use crate::difference::Difference;
+use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW};
 
 /// Names in one line of a stage; a list of hundreds is in the JSON.
 const NAMES_MAX: usize = 20;
 /// Conditions of one stage.
 const CONDITIONS_MAX: usize = 5;
-
-const RED: &str = "\u{1b}[31m";
-const GREEN: &str = "\u{1b}[32m";
-const YELLOW: &str = "\u{1b}[33m";
-const CYAN: &str = "\u{1b}[36m";
-const BOLD: &str = "\u{1b}[1m";
-const RESET: &str = "\u{1b}[0m";
 
 /// The plan as text, with colours if the reader is a terminal.
 #[must_use]

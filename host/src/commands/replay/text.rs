@@ -8,11 +8,6 @@ use super::compared::{Comparison, Part};
 use crate::difference::difference;
 use crate::output::coloured;
 
-pub(crate) const RED: &str = "\u{1b}[31m";
-pub(crate) const GREEN: &str = "\u{1b}[32m";
-pub(crate) const CYAN: &str = "\u{1b}[36m";
-pub(crate) const RESET: &str = "\u{1b}[0m";
-
 /// The comparison as text: what differs, and with `lines`, how.
 pub(super) fn print(record: &RunRecord, component: &str, comparison: &Comparison, lines: bool) -> String {
     let mut text = String::new();
