@@ -3,6 +3,8 @@
 //!
 //! [`SCENARIOS`], [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] select the tests of the last two. No test is retried.
 
+#![expect(clippy::print_stdout, reason = "the passes report their progress")]
+
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
