@@ -143,7 +143,7 @@ pub fn is_hidden(name: &str) -> bool {
     name.starts_with('.') && name != ".helmignore"
 }
 
-/// Visits the files that [`below`] reads, each with its path on disk and in the package.
+/// Visits the files that `below` reads, each with its path on disk and in the package.
 pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Result<(), Report>) -> Result<(), Report> {
     let exclusions = checkout::Exclusions::of(folder);
     let mut open: Vec<(PathBuf, String, usize)> = vec![(folder.to_owned(), path.to_owned(), 0)];

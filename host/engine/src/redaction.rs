@@ -146,7 +146,7 @@ impl Redactor {
         }
     }
 
-    /// Registers the settings that are sensitive by their name, by the schema, or by [`Self::add_paths`].
+    /// Registers the settings that are sensitive by their name, by the schema, or by `add_paths`.
     pub fn add_settings(&self, settings: &Value, package: Option<&Package>) {
         secrets::named_texts(settings, &mut |text| self.add_password(text));
         self.add_paths(package.iter().flat_map(|package| marked_paths(package, settings)));

@@ -105,7 +105,7 @@ impl Secrets {
         Self { learnt: longest_first(texts), ..Self::default() }
     }
 
-    /// Learns further texts, see [`told`].
+    /// Learns further texts, see `output::told`.
     #[must_use]
     pub fn with<'a>(mut self, texts: impl IntoIterator<Item = &'a String>) -> Self {
         if !self.shown {

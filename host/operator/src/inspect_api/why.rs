@@ -1,6 +1,6 @@
 //! `barbless why`: from the summary of an application to the cause, and to the command that comes next.
 //!
-//! [`diagnose`] is pure. [`explain`] adds what the object at the end of the chain has to say: its Events and its log.
+//! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
 use barbless_domain::status::HELD_UP_BY;
 use barbless_engine::format::{list, text_of};
