@@ -28,6 +28,7 @@ const SCENARIOS: &[&str] = &[
     "modules::",
     "operator::",
     "plan::",
+    "reference::",
     "release::",
     "restart::",
     "runs::",
@@ -37,6 +38,7 @@ const SCENARIOS: &[&str] = &[
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
+    ("reference::", "generates a page of the docs from the metrics"),
     (
         "release::hooks::h32_a_failed_hook_says_how_its_pod_ended_and_what_it_said",
         "reads what a Pod has written, which only a kubelet has",
@@ -64,6 +66,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
+    ("reference::", "generates a page of the docs from the metrics"),
     (
         "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",
         "its Job is gone a millisecond after it ended: a watch that breaks in between never shows how",
