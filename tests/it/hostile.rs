@@ -1,6 +1,9 @@
 //! Hooks that misbehave: each ends in one clear error, nothing is half applied, and the rest goes on.
 
+use std::sync::Arc;
+
 use barbless_domain::event::Event;
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::App;
 use barbless_domain::run::{RunEnd, RunRecord};
@@ -31,7 +34,10 @@ fn hostile() -> PackageSource {
 }
 
 async fn installed() -> (World, Running) {
-    let world = World::new().await;
+    let mut world = World::new().await;
+    // On a busy machine, the default wall-clock limit would end a loop before the CPU limit does.
+    let sandbox = world.services.sandbox.with_overrides(LimitOverrides::parse("wallTime", "10m").unwrap());
+    Arc::make_mut(&mut world.services).sandbox = sandbox;
     let app = world.install("hostile", hostile(), nothing()).await;
     app.ready().await;
     (world, app)

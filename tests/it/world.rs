@@ -253,7 +253,7 @@ impl Running {
     pub(crate) async fn run(&self, hook: &str) -> Arc<RunRecord> {
         let before = self.records().len();
         self.handle.send(Event::ScheduleDue { hook: hook.to_owned(), schedule: "schedule".to_owned() }).await;
-        for _ in 0..6_000 {
+        for _ in 0..30_000 {
             if let Some(record) = self.records().into_iter().skip(before).find(|record| record.hook == hook) {
                 return record;
             }
