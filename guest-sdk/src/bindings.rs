@@ -18,6 +18,11 @@ pub mod hooks {
     });
 }
 
+/// The imports that reach outside the run. A component imports only those that it calls.
+pub mod external {
+    wit_bindgen::generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
+}
+
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({
@@ -28,8 +33,8 @@ pub mod settings_checker {
         default_bindings_module: "barbless_sdk::bindings::settings_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.0": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.0": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.1.1": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -44,8 +49,8 @@ pub mod enabled_checker {
         default_bindings_module: "barbless_sdk::bindings::enabled_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.0": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.0": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.1.1": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -59,7 +64,7 @@ pub mod object_filter {
         export_macro_name: "export_object_filter",
         default_bindings_module: "barbless_sdk::bindings::object_filter",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.0": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log },
     });
 }
 
@@ -72,6 +77,6 @@ pub mod health_assessor {
         export_macro_name: "export_health_assessor",
         default_bindings_module: "barbless_sdk::bindings::health_assessor",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.0": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log },
     });
 }

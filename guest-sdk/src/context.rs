@@ -157,6 +157,19 @@ impl Context {
         Timestamp::from_unix_ms(host::now_unix_ms())
     }
 
+    /// Reads objects from the cluster.
+    pub fn cluster(&self) -> crate::cluster::Cluster {
+        crate::cluster::Cluster { _private: () }
+    }
+
+    /// Sends an HTTP request; see [`crate::http`].
+    ///
+    /// # Errors
+    /// `HttpDenied` or `HttpFailed`. A response with any status is not an error.
+    pub fn http(&self, request: &crate::http::Request) -> Result<crate::http::Response> {
+        Ok(host::http_send(request)?)
+    }
+
     /// Random numbers.
     pub fn random(&self) -> Random {
         Random { _private: () }

@@ -78,9 +78,11 @@
 extern crate self as barbless_sdk;
 
 pub mod clock;
+pub mod cluster;
 mod context;
 pub mod declaration;
 mod error;
+pub mod http;
 pub mod log;
 pub mod metrics;
 pub mod object;

@@ -39,6 +39,7 @@ use crate::patches::{ObjectRef, Propagation, Subresource};
 use crate::{Context, Result, host, log};
 
 mod document;
+mod external;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
@@ -489,6 +490,8 @@ impl Default for State {
             metrics: Vec::new(),
             request: Value::Null,
             answers: Vec::new(),
+            cluster: Vec::new(),
+            http: Vec::new(),
         }
     }
 }

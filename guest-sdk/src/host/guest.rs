@@ -5,6 +5,8 @@ use std::ops::Deref;
 
 use crate::bindings::hooks::barbless::hooks as wit;
 
+pub(crate) use crate::bindings::external::barbless::hooks::cluster::{get as cluster_get, list as cluster_list};
+pub(crate) use crate::bindings::external::barbless::hooks::http::send as http_send;
 pub(crate) use wit::clock::now_unix_ms;
 pub(crate) use wit::instance::current as instance;
 pub(crate) use wit::log::write as log;

@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use crate::bindings::external::barbless::hooks::cluster::ReadError;
+use crate::bindings::external::barbless::hooks::http::{HttpError, Request, Response};
 use crate::bindings::hooks::barbless::hooks::snapshots::SnapshotError;
 use crate::bindings::hooks::barbless::hooks::values::ValuesError;
 use crate::context::Identity;
@@ -91,6 +93,29 @@ pub(crate) fn next_u64() -> u64 {
 
 pub(crate) fn random_bytes(len: u32) -> Vec<u8> {
     with(|state| state.random_bytes(len))
+}
+
+pub(crate) fn cluster_get(
+    api_version: &str,
+    kind: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<String>, ReadError> {
+    with(|state| Ok(state.cluster_get(api_version, kind, namespace, name)))
+}
+
+pub(crate) fn cluster_list(
+    api_version: &str,
+    kind: &str,
+    namespace: &str,
+    labels: &str,
+    _fields: &str,
+) -> Result<Vec<String>, ReadError> {
+    with(|state| state.cluster_list(api_version, kind, namespace, labels))
+}
+
+pub(crate) fn http_send(request: &Request) -> Result<Response, HttpError> {
+    with(|state| state.http_send(request))
 }
 
 pub(crate) fn review_request() -> String {

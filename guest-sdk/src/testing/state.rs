@@ -34,6 +34,8 @@ pub(crate) struct State {
     pub(crate) metrics: Vec<Measurement>,
     pub(crate) request: Value,
     pub(crate) answers: Vec<crate::webhook::Answer>,
+    pub(super) cluster: Vec<Value>,
+    pub(super) http: Vec<(crate::http::Request, crate::http::Response)>,
 }
 
 #[derive(Debug, Clone)]
