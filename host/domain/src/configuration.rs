@@ -6,11 +6,13 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::external::http::{HostPattern, HttpGrant, Network};
 use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::dns_label;
 use crate::limits::LimitOverrides;
 use crate::package::Problem;
 use crate::package::document::{Document, join};
+use crate::package::reader::{At, Reader, nearest};
 use crate::requirement::{AbsentModules, Platform};
 
 #[cfg(test)]
@@ -43,6 +45,8 @@ pub struct Trust {
     across_namespaces: bool,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
+    extra_interfaces: BTreeSet<Interface>,
+    http: HttpGrant,
     default_limits: LimitOverrides,
     granted_limits: LimitOverrides,
     /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
@@ -60,7 +64,34 @@ impl Trust {
         if let Some(interfaces) = &self.interfaces {
             grant.set_interfaces(interfaces);
         }
+        grant.interfaces.extend(&self.extra_interfaces);
         grant
+    }
+
+    /// The hosts and networks that hooks may send HTTP requests to.
+    #[must_use]
+    pub fn http(&self) -> &HttpGrant {
+        &self.http
+    }
+
+    /// Reads a file with one grant, as `--grants` takes it.
+    ///
+    /// # Errors
+    /// The problems, with their lines.
+    pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
+        const KEYS: [&str; 7] =
+            ["asRequested", "permissions", "interfaces", "extraInterfaces", "httpHosts", "httpNetworks", "limits"];
+        let mut reader = Reader::new(document);
+        reader.object(&At { pointer: String::new(), value: &document.value }, &KEYS);
+        let mut reading = Reading { document, problems: reader.problems, is_operator_file: false };
+        let rule = reading.problems.is_empty().then(|| reading.part::<Rule>("", &document.value)).flatten();
+        let limits = reading.limits("/limits", rule.as_ref().and_then(|it| it.limits.as_ref()));
+        match rule {
+            Some(rule) if reading.problems.is_empty() => {
+                Ok(Self { across_namespaces: rule.as_requested, ..rule.trust(LimitOverrides::default(), limits) })
+            }
+            _ => Err(reading.problems),
+        }
     }
 
     /// The limits of the application's hooks. Flags win over the configuration's `limits`, and the grant over both.
@@ -103,8 +134,30 @@ struct Rule {
     #[serde(default)]
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
+    #[serde(default)]
+    extra_interfaces: BTreeSet<Interface>,
+    #[serde(default)]
+    http_hosts: Vec<HostPattern>,
+    #[serde(default)]
+    http_networks: Vec<Network>,
     service_account: Option<String>,
     limits: Option<Value>,
+}
+
+impl Rule {
+    fn trust(self, default_limits: LimitOverrides, granted_limits: LimitOverrides) -> Trust {
+        Trust {
+            as_requested: self.as_requested,
+            across_namespaces: self.as_requested && !self.modules.is_empty(),
+            permissions: self.permissions,
+            interfaces: self.interfaces,
+            extra_interfaces: self.extra_interfaces,
+            http: HttpGrant { hosts: self.http_hosts, networks: self.http_networks },
+            default_limits,
+            granted_limits,
+            service_account: self.service_account,
+        }
+    }
 }
 
 impl Configuration {
@@ -114,7 +167,7 @@ impl Configuration {
     /// The problems of all its parts, with their lines.
     pub fn parse(name: &str, text: &str) -> Result<Self, Vec<Problem>> {
         let document = Document::parse(name, text)?;
-        let mut reading = Reading { document: &document, problems: Vec::new() };
+        let mut reading = Reading { document: &document, problems: Vec::new(), is_operator_file: true };
         let Some(file) = reading.part::<File>("", &document.value) else { return Err(reading.problems) };
         if file.kind != KIND || file.api_version.is_some_and(|it| it != API_VERSION) {
             reading.refuse("/kind", &format!("must be {KIND} of {API_VERSION}"));
@@ -193,16 +246,7 @@ impl Configuration {
         let Some((rule, granted_limits)) = self.grants.iter().find(|(rule, _)| matches(rule)).cloned() else {
             return Trust { default_limits, ..Trust::default() };
         };
-        let Rule { as_requested, permissions, interfaces, service_account, modules, .. } = rule;
-        Trust {
-            as_requested,
-            across_namespaces: as_requested && !modules.is_empty(),
-            permissions,
-            interfaces,
-            default_limits,
-            granted_limits,
-            service_account,
-        }
+        rule.trust(default_limits, granted_limits)
     }
 }
 
@@ -213,11 +257,37 @@ fn any(patterns: &[String], name: &str) -> bool {
 struct Reading<'a> {
     document: &'a Document,
     problems: Vec<Problem>,
+    is_operator_file: bool,
 }
 
 impl Reading<'_> {
     fn part<T: DeserializeOwned>(&mut self, pointer: &str, value: &Value) -> Option<T> {
-        T::deserialize(value).map_err(|error| self.refuse(pointer, &error)).ok()
+        let error = match T::deserialize(value) {
+            Ok(part) => return Some(part),
+            Err(error) => error.to_string(),
+        };
+        // serde writes "unknown field `x`, expected one of `a`, `b`", without a location.
+        let quoted = Vec::from_iter(error.split('`').skip(1).step_by(2));
+        match quoted.split_first().filter(|_| error.starts_with("unknown field")) {
+            Some((key, known)) => {
+                let pointer = pointer_of_key(value, pointer, key).unwrap_or_else(|| pointer.to_owned());
+                let problem = self.document.problem("BadConfiguration", &pointer, format!("unknown field `{key}`"));
+                self.problems.push(problem.hint(match nearest(key, known) {
+                    Some(similar) => format!("did you mean `{similar}`?"),
+                    None => format!("the fields are {}", known.join(", ")),
+                }));
+            }
+            None => {
+                let fails_alike = |(key, member): &(&String, &Value)| {
+                    let alone = Value::from_iter([((*key).clone(), (*member).clone())]);
+                    !error.starts_with("missing field")
+                        && T::deserialize(&alone).is_err_and(|it| it.to_string() == error)
+                };
+                let key = value.as_object().into_iter().flatten().find(fails_alike);
+                self.refuse(&key.map_or_else(|| pointer.to_owned(), |(key, _)| join(pointer, key)), &error);
+            }
+        }
+        None
     }
 
     fn limits(&mut self, pointer: &str, section: Option<&Value>) -> LimitOverrides {
@@ -234,9 +304,24 @@ impl Reading<'_> {
 
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
         let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
+        if !self.is_operator_file {
+            return self.problems.push(problem.hint("see docs/operating/grants.md"));
+        }
         self.problems.push(problem.hint(format!(
             "the file has `kind: {KIND}`, `platform`, `grants`, `limits` and `unattendedDeletion`: see \
              docs/operating/operator.md"
         )));
+    }
+}
+
+/// The pointer of the outermost member with this key.
+fn pointer_of_key(value: &Value, pointer: &str, key: &str) -> Option<String> {
+    match value {
+        Value::Object(members) if members.contains_key(key) => Some(join(pointer, key)),
+        Value::Object(members) => members.iter().find_map(|(name, it)| pointer_of_key(it, &join(pointer, name), key)),
+        Value::Array(items) => {
+            items.iter().enumerate().find_map(|(index, it)| pointer_of_key(it, &format!("{pointer}/{index}"), key))
+        }
+        _ => None,
     }
 }

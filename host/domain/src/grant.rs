@@ -78,11 +78,15 @@ pub enum Interface {
     Review,
     /// `wasi:*`, with nothing behind it.
     Wasi,
+    /// Reading objects during a run.
+    Cluster,
+    /// Sending HTTP requests.
+    Http,
 }
 
 impl Interface {
     /// All of them.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 13] = [
         Self::PatchCollector,
         Self::Snapshots,
         Self::Values,
@@ -92,6 +96,8 @@ impl Interface {
         Self::Metrics,
         Self::Clock,
         Self::Random,
+        Self::Cluster,
+        Self::Http,
         Self::Review,
         Self::Wasi,
     ];
@@ -122,6 +128,8 @@ impl Interface {
             Self::Random => "random",
             Self::Review => "review",
             Self::Wasi => "wasi",
+            Self::Cluster => "cluster",
+            Self::Http => "http",
         }
     }
 
@@ -341,7 +349,11 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
                     "InterfaceNotGranted",
                     &format_args!("import of interface '{}'", interface.as_str()),
                     "the interface is not granted",
-                    format!("grant the interface '{}', or use a component that does not need it", interface.as_str()),
+                    format!(
+                        "add `extraInterfaces: [{}]` to the package's grant in the operator's configuration, or to the \
+                         file of --grants",
+                        interface.as_str()
+                    ),
                 )
             }
         }
@@ -350,7 +362,7 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
             if let Some(why) = kinds::malformed(gvk) {
                 return deny("BadBinding", &what, why, "spell apiVersion and kind as the API server does");
             }
-            if let Some(own) = kinds::forbidden(application, gvk) {
+            if let Some(own) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
                 return deny("HostObject", &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {
@@ -384,7 +396,18 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
     }
 }
 
-/// Unlike hooks, templates can be granted CRDs and named other namespaces.
+/// Checks a read through the `cluster` interface. Unlike a template, a hook of an application stays in its namespace.
+#[must_use]
+pub fn allows_hook_read(application: &ApplicationId, grant: &Grant, request: Request<'_>) -> Decision {
+    match request {
+        Request::Read { gvk, namespace, .. } if !namespace.is_empty() && !application.may_enter(namespace) => {
+            out_of_reach(application, &format_args!("read of {gvk}"), namespace)
+        }
+        _ => allows(application, grant, request),
+    }
+}
+
+/// Unlike hooks, templates can be granted named other namespaces.
 fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     let Wanted { application, gvk, name, place, .. } = *wanted;
     let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
@@ -392,7 +415,7 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
         return deny("BadBinding", &what, why, "spell apiVersion, kind and name as the API server does");
     }
     if let Some(why) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
-        return deny("HostObject", &what, why, "templates cannot read the objects of the host itself");
+        return deny("HostObject", &what, why, "packages cannot read the objects of the host itself");
     }
     if wanted.is_in(grant) {
         return Decision::Allow;

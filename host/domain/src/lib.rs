@@ -19,6 +19,7 @@ pub mod election;
 pub mod endpoint;
 pub mod error;
 pub mod event;
+pub mod external;
 #[cfg(test)]
 mod fixtures;
 pub mod grant;

@@ -58,6 +58,9 @@ pub struct GuestLimits {
     pub compile_memory_bytes: u64,
 }
 
+/// Bytes of a component. One of Go hooks with a Kubernetes client has about half as many.
+pub const COMPONENT_BYTES: u64 = 96 << 20;
+
 impl Default for GuestLimits {
     fn default() -> Self {
         const MIB: u64 = 1024 * 1024;
@@ -65,7 +68,7 @@ impl Default for GuestLimits {
             cpu_ms: 10_000,
             wall_ms: 30_000,
             memory_bytes: 64 * MIB,
-            table_elements: 20_000,
+            table_elements: 100_000,
             stack_bytes: 512 * 1024,
             call_bytes: 16 * MIB,
             host_calls: 1_000_000,
@@ -77,10 +80,10 @@ impl Default for GuestLimits {
             operations_bytes: 8 * MIB,
             values_bytes: MIB,
             metric_series: 100,
-            component_bytes: 32 * MIB,
-            component_functions: 30_000,
-            compile_wall_ms: 120_000,
-            compile_cpu_s: 120,
+            component_bytes: COMPONENT_BYTES,
+            component_functions: 80_000,
+            compile_wall_ms: 300_000,
+            compile_cpu_s: 300,
             compile_memory_bytes: 2048 * MIB,
         }
     }

@@ -8,6 +8,10 @@ use serde_json::Value;
 use crate::identity::ObjectRef;
 use crate::limits::TIMEOUT_NAMES;
 
+mod failure;
+
+pub use failure::AfterFailure;
+
 /// Which part of an object an operation is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

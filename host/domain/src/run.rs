@@ -9,6 +9,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::hook::{Change, Trigger};
+use crate::limits::Limit;
 use crate::operation::{Operation, OperationResult};
 
 mod effects;
@@ -366,8 +367,15 @@ impl fmt::Display for RunEnd {
             Self::HookError(error) => write!(f, "{}: {}", error.code, error.message),
             Self::Trap { panic: Some(panic), .. } => write!(f, "panicked at {}: {}", panic.location, panic.message),
             Self::Trap { message, .. } => write!(f, "trapped: {message}"),
-            Self::TimedOut { clock: Clock::Cpu, limit_ms } => write!(f, "used more than {limit_ms} ms of CPU time"),
-            Self::TimedOut { clock: Clock::Wall, limit_ms } => write!(f, "did not finish within {limit_ms} ms"),
+            Self::TimedOut { clock: Clock::Cpu, limit_ms } => {
+                write!(f, "used more than {} of CPU time", Limit::CpuTime.format(*limit_ms))
+            }
+            Self::TimedOut { clock: Clock::Wall, limit_ms } => {
+                write!(f, "did not finish within {}", Limit::WallTime.format(*limit_ms))
+            }
+            Self::OutOfMemory { what, limit } if what == "memory" || what == "stack" => {
+                write!(f, "used more {what} than allowed (limit {})", Limit::Memory.format(*limit))
+            }
             Self::OutOfMemory { what, limit } => write!(f, "used more {what} than allowed (limit {limit})"),
             Self::TooManyCalls { limit } => write!(f, "called the host more than {limit} times"),
             Self::Denied { what } => write!(f, "denied: {what}"),

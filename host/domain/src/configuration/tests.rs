@@ -16,10 +16,16 @@ grants:
         let grant = configuration.trust(repository, package, namespace).grant(&requested);
         (grant.permissions.iter().map(|it| it.kinds.concat()).collect::<String>(), grant.interfaces.len())
     };
-    assert_eq!(granted("ours", "shop", "team-a"), ("Secret".into(), Interface::ALL.len()));
+    assert_eq!(
+        granted("ours", "shop", "team-a"),
+        ("Secret".into(), Interface::ALL.into_iter().filter(|it| it.is_default()).count())
+    );
     assert_eq!(granted("theirs", "shop", "team-a"), ("ConfigMap".into(), 2));
     assert_eq!(granted("ours", "shop", "other"), ("ConfigMap".into(), 2));
-    assert_eq!(granted("ours", "blog", "team-a"), (String::new(), Interface::ALL.len()));
+    assert_eq!(
+        granted("ours", "blog", "team-a"),
+        (String::new(), Interface::ALL.into_iter().filter(|it| it.is_default()).count())
+    );
 }
 
 #[test]
@@ -34,7 +40,11 @@ grants:
 ";
     let problems = Configuration::parse("c.yaml", text).unwrap_err();
     let places: Vec<_> = problems.iter().map(|it| (it.line.unwrap(), it.path.as_str())).collect();
-    assert_eq!(places, [(1, "kind"), (4, "platform.modules.db"), (6, "grants[0]"), (7, "grants[1].serviceAccount")]);
+    assert_eq!(
+        places,
+        [(1, "kind"), (4, "platform.modules.db"), (6, "grants[0].namespace"), (7, "grants[1].serviceAccount")]
+    );
+    assert_eq!(problems[2].hint.as_deref(), Some("did you mean `namespaces`?"));
     assert!(Configuration::parse("c.yaml", "").is_err());
 }
 
@@ -86,4 +96,11 @@ grants:
     places.sort_unstable();
     let expected = [(3, "limits.memory"), (4, "limits.cpu"), (8, "grants[0].limits.wallTime"), (9, "grants[1].limits")];
     assert_eq!(places, expected);
+}
+
+#[test]
+fn a_bad_value_in_a_grant_file_is_reported_at_its_key() {
+    let document = Document::parse("g.yaml", "asRequested: true\nhttpNetworks: [127.0.0.1]\n").unwrap();
+    let problems = Trust::parse(&document).unwrap_err();
+    assert_eq!((problems[0].line, problems[0].path.as_str()), (Some(2), "httpNetworks"));
 }

@@ -10,6 +10,10 @@ use crate::status::StatusCondition;
 
 /// Lists the hooks left out of a bundle, one per line, so that their names survive `package build` and `package pull`.
 pub const IGNORED_HOOKS: &str = "hooks/IGNORED";
+/// The component of `hooks/go.mod` or `images/hooks/go.mod`.
+pub const GO_COMPONENT: &str = "hooks/go.wasm";
+/// The component of all Python hooks.
+pub const PYTHON_COMPONENT: &str = "hooks/python.wasm";
 /// Leading bytes of a file that [`HookScan::add`] needs.
 pub const MAGIC_BYTES: u64 = 4;
 /// The script with which addon-operator decides whether a module runs.
@@ -24,11 +28,14 @@ const NAME_CHARACTERS: usize = 160;
 pub struct HookScan {
     hooks: BTreeSet<String>,
     crates: BTreeSet<String>,
+    /// `hooks/` itself has a go.mod.
+    is_go_module: bool,
 }
 
 impl HookScan {
     /// Looks at one file, given its path in the package and at least its first [`MAGIC_BYTES`].
     pub fn add(&mut self, path: &str, head: &[u8]) {
+        self.is_go_module |= path == "hooks/go.mod";
         // Some modules build their hooks like an image.
         if path == "images/hooks/go.mod" {
             self.hooks.insert("images/hooks/".to_owned());
@@ -47,6 +54,13 @@ impl HookScan {
     /// Adds the hooks to [`IGNORED_HOOKS`]. A Rust crate, or a folder named after a component, holds that component's sources.
     #[must_use]
     pub fn record(mut self, source: PackageSource) -> PackageSource {
+        let has = |component: &str| source.get(component).is_some();
+        self.hooks.retain(|path| match path.as_str() {
+            "images/hooks/" => !has(GO_COMPONENT),
+            _ if path.ends_with(".py") => !has(PYTHON_COMPONENT),
+            _ if path.ends_with(".go") || path.ends_with('/') => !(self.is_go_module && has(GO_COMPONENT)),
+            _ => true,
+        });
         self.hooks.retain(|path| {
             let folder = path.strip_prefix("hooks/").and_then(|inner| inner.split_once('/'));
             folder.is_none_or(|(it, _)| !self.crates.contains(it) && source.get(&format!("hooks/{it}.wasm")).is_none())
@@ -96,9 +110,12 @@ pub fn conditions(package: &Package) -> Vec<StatusCondition> {
     };
     let mut conditions = Vec::new();
     if let Some(names) = listed(hooks(package)) {
-        let message = format!(
-            "these hooks do not run because they are not WebAssembly components: {names} (see docs/authoring/deckhouse.md)"
-        );
+        let is_buildable = |path: &str| [".go", ".py", "/"].iter().any(|it| path.ends_with(it));
+        let remedy = match hooks(package).any(is_buildable) {
+            true => "`barbless build` compiles Go and Python hooks; see docs/authoring/deckhouse.md",
+            false => "to port a script, see docs/authoring/migrating.md",
+        };
+        let message = format!("these hooks do not run because they are not WebAssembly components: {names} ({remedy})");
         conditions.push(condition("HooksIgnored", "NotWebAssembly", message));
     }
     if let Some(names) = listed(fields(package).iter().map(String::as_str)) {

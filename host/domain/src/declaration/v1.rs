@@ -10,6 +10,7 @@
 
 mod kinds;
 mod kubernetes;
+pub mod printed;
 mod webhooks;
 
 use std::collections::BTreeMap;

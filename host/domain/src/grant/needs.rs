@@ -114,8 +114,23 @@ pub fn deny_missing(application: &ApplicationId, missing: &[MissingPermission]) 
         true => "",
         false => " (asRequested does not cover reading CRDs, or other namespaces of an application)",
     };
-    let hint = format!("add to permissions and grant{explicit}:\n{}", permission_list(&permissions, "  ").trim_end());
+    let hint = format!(
+        "add to `permissions` in the manifest, and in the grant if it lacks asRequested{explicit}:\n{}",
+        permission_list(&permissions, "  ").trim_end()
+    );
     Err(Failure::new(first.reason, lines.join("\n")).hint(hint))
+}
+
+/// The declared permissions that name no kind and verb of a needed one.
+#[must_use]
+pub fn unused(declared: &[Permission], needed: &[Permission]) -> Vec<Permission> {
+    let shares = |own: &[String], other: &[String]| own.iter().any(|it| it == "*" || other.contains(it));
+    let overlaps = |line: &Permission, need: &Permission| {
+        shares(&line.api_groups, &need.api_groups)
+            && shares(&line.kinds, &need.kinds)
+            && line.verbs.iter().any(|verb| need.verbs.contains(verb))
+    };
+    declared.iter().filter(|line| !needed.iter().any(|need| overlaps(line, need))).cloned().collect()
 }
 
 /// The part of a package's permissions that `asRequested` grants: not reading CRDs, and no other namespace for an

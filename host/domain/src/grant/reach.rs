@@ -123,7 +123,10 @@ impl<'a> Wanted<'a> {
 
     /// The denial, with the permission that is missing.
     pub(super) fn not_granted(&self, grant: &Grant, what: &impl fmt::Display) -> Decision {
-        let hint = format!("add to permissions and grant: {}", flow_mapping(&self.permission(grant)));
+        let hint = format!(
+            "add to `permissions` in the manifest, and in the grant if it lacks asRequested: {}",
+            flow_mapping(&self.permission(grant))
+        );
         deny("NotGranted", what, format!("{self} is not granted"), hint)
     }
 }

@@ -176,7 +176,13 @@ fn no_grant_reaches_the_kinds_of_the_host_and_ways_around_it() {
             let apply = operation(kind.clone(), Action::Apply { object: json!({}) });
             assert_eq!(operate(&grant, &apply, scope), "HostObject", "{kind}");
             let watch = Request::Watch { gvk: &kind, names: &[], namespaces: &[], scope };
-            assert_eq!(reason(allows(&app(), &grant, watch)), "HostObject", "watch of {kind}");
+            if kind.is_definition() {
+                assert_eq!(allows(&app(), &grant, watch), Decision::Allow);
+                let wildcard = Grant::with(vec![line(&["*"], &["*"], true)]);
+                assert_eq!(reason(allows(&app(), &wildcard, watch)), "NotGranted");
+            } else {
+                assert_eq!(reason(allows(&app(), &grant, watch)), "HostObject", "watch of {kind}");
+            }
         }
     }
 }

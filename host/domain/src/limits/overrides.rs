@@ -112,7 +112,18 @@ impl Limit {
     /// The end of a hint that says how to raise it.
     #[must_use]
     pub fn how_to_raise(self) -> String {
-        format!("raise limits.{0} in the operator's configuration or the grant, or pass --limit {0}=VALUE", self.key())
+        let example = match self.definition().1 {
+            Unit::Milliseconds => "DURATION (such as 5m)",
+            Unit::Bytes => "SIZE (such as 256Mi)",
+            Unit::Count => "NUMBER",
+        };
+        format!("raise {self} in the operator's configuration or the grant, or pass --limit {}={example}", self.key())
+    }
+
+    /// A value as a user would write it: `64Mi`, `30s`.
+    #[must_use]
+    pub fn format(self, value: u64) -> String {
+        self.definition().1.format(value)
     }
 
     fn parse_value(self, text: &str) -> Result<u64, String> {
@@ -179,7 +190,8 @@ impl Unit {
             Self::Bytes => &[("Gi", 1 << 30), ("Mi", MIB), ("Ki", 1 << 10)],
             Self::Count => &[],
         };
-        let (suffix, scale) = scales.iter().copied().find(|(_, it)| value.is_multiple_of(*it)).unwrap_or(("", 1));
+        let (suffix, scale) =
+            scales.iter().copied().find(|(_, it)| value > 0 && value.is_multiple_of(*it)).unwrap_or(("", 1));
         format!("{}{suffix}", value / scale)
     }
 }

@@ -129,11 +129,20 @@ impl<'a> Reader<'a> {
             self.report("MalformedYaml", "", "is empty", None);
             return None;
         }
-        self.object(&root, known).then_some(root)
+        let root = self.object(&root, known).then_some(root)?;
+        for node in self.member(&root, "httpHosts").map(|node| self.items(&node)).unwrap_or_default() {
+            if let Some(Err(why)) = self.text(&node).map(|text| text.parse::<crate::external::http::HostPattern>()) {
+                self.report("BadValue", &node.pointer, why, None);
+            }
+        }
+        if let Some(node) = self.member(&root, "continueAfterFailure") {
+            self.texts(&node);
+        }
+        Some(root)
     }
 
     fn manifest(&mut self) -> Option<Manifest> {
-        const KNOWN: [&str; 16] = [
+        const KNOWN: [&str; 18] = [
             "apiVersion",
             "type",
             "name",
@@ -145,6 +154,8 @@ impl<'a> Reader<'a> {
             "licensing",
             "disable",
             "permissions",
+            "httpHosts",
+            "continueAfterFailure",
             "releaseName",
             "weight",
             "critical",

@@ -15,7 +15,7 @@ pub const AREAS: &[Area] = &[
         row("BadFlag", Usage, "`--log-level` is not a valid filter.")
             .fix("Use a level such as `info`, or `barbless=debug,warn`."),
         row("BadGrants", Usage, "The file of `--grants` is not a valid grant.")
-            .fix("Give it `permissions` as in `package.yaml`, and optionally `interfaces`."),
+            .fix("Use the keys of a grant in the operator's configuration, without those that select packages."),
         row("BadKubeconfig", Failed, "The kubeconfig cannot be read, or gives no usable connection.")
             .fix("Correct it, or pass another with `--kubeconfig`.")
             .except("5 if the file of `--kubeconfig` does not exist"),
@@ -137,14 +137,16 @@ pub const AREAS: &[Area] = &[
         row("ComponentEncodingFailed", Failed,
             "The WebAssembly module of a hook crate cannot be turned into a component."),
         row("GuestToolchainBroken", Failed, "A program of the Rust toolchain cannot be run."),
-        row("GuestToolchainMissing", Failed, "No Rust toolchain for the WebAssembly target was found.")
-            .fix("Run `rustup target add wasm32-unknown-unknown wasm32-wasip2`."),
-        row("HookBuildTimedOut", Failed, "Building a hook crate exceeded the time limit."),
-        row("HookDoesNotCompile", Failed, "A hook crate does not compile.")
+        row("GuestToolchainMissing", Failed, "A program that builds the hooks is not installed.")
+            .fix("Install what the message names. For Rust, run `rustup target add wasm32-unknown-unknown wasm32-wasip2`."),
+        row("HookBuildTimedOut", Failed, "Building the hooks exceeded the time limit."),
+        row("HookDoesNotCompile", Failed, "The hooks do not compile.")
             .fix("Fix the compiler errors in the message."),
         row("HookManifestInvalid", Failed, "The `Cargo.toml` of a hook crate has no package name."),
         row("HookModuleMissing", Failed, "A hook crate produces no WebAssembly module.")
             .fix("Set `crate-type = [\"cdylib\", \"rlib\"]` under `[lib]`."),
+        row("HookUnsupported", Failed, "A hook uses something that cannot work in the sandbox.")
+            .fix("Use the alternative that the message gives for each line."),
         row("HooksMissing", Failed, "A hook crate exports no hooks.")
             .fix("Call `barbless_sdk::component!()` in the crate."),
     ] },
@@ -340,11 +342,18 @@ pub const AREAS: &[Area] = &[
         row("HookOperationRefused", Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),
         row("HookPanicked", Failed, "The hook panicked.").fix("Reproduce it with `barbless replay`."),
+        row("HookProgramFailed", Failed, "A Go hook returned an error, or a Python or TypeScript hook raised an exception."),
         row("HookTimedOut", Failed, "The hook exceeded its wall-clock time limit."),
         row("HookTrapped", Failed, "The hook hit a WebAssembly trap.").fix("Reproduce it with `barbless replay`."),
     ] },
     Area { title: "Errors that the SDK returns to a hook", reasons: &[
         row("Base64Invalid", Failed, "The data of a Secret is not base64, or does not decode to UTF-8."),
+        row("ClusterReadFailed", Failed, "The API server failed or did not respond, or the response is too large."),
+        row("ClusterReadForbidden", Failed, "The grant or RBAC does not allow the read.")
+            .fix("Grant the verb `watch` for the kind."),
+        row("HttpDenied", Failed, "The host, its address or the method is not allowed.")
+            .fix("List the host in `httpHosts` of both `package.yaml` and the grant."),
+        row("HttpFailed", Failed, "The connection failed or timed out, or the response is too large."),
         row("HookUnknown", Failed, "The component was asked to run a hook that it does not have."),
         row("JsonInvalid", Failed, "A value cannot be converted to or from JSON."),
         row("ObjectInvalid", Failed, "A field cannot be set because its parent is not a JSON object."),
@@ -371,7 +380,7 @@ pub const AREAS: &[Area] = &[
             .fix("Leave the label or annotation as it is."),
         row("HostObject", Denied, "The object belongs to Barbless itself, or is or refers to a release record."),
         row("InterfaceNotGranted", Denied, "The component imports a host interface that is not granted.")
-            .fix("Add it to `interfaces` in the grant."),
+            .fix("Add it to `extraInterfaces` in the grant."),
         row("NotGranted", Denied, "The grant lacks a permission that a hook or template needs.")
             .fix("Add the permission from the message to the manifest and to the grant."),
     ] },

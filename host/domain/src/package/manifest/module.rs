@@ -5,7 +5,7 @@ use semver::Version;
 use super::{Manifest, PackageType};
 use crate::package::reader::Reader;
 
-const KNOWN: [&str; 16] = [
+const KNOWN: [&str; 18] = [
     "name",
     "version",
     "weight",
@@ -20,6 +20,8 @@ const KNOWN: [&str; 16] = [
     "accessibility",
     "disable",
     "permissions",
+    "httpHosts",
+    "continueAfterFailure",
     "exclusiveGroup",
     "update",
 ];
