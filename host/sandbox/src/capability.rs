@@ -11,6 +11,8 @@ use crate::contract::barbless::hooks::types;
 use crate::state::State;
 
 mod clock;
+mod cluster;
+mod http;
 mod instance;
 pub(crate) mod log;
 pub(crate) mod metrics;
@@ -44,6 +46,8 @@ fn of(interface: Interface) -> Capability {
         Interface::Random => random::CAPABILITY,
         Interface::Review => review::CAPABILITY,
         Interface::Wasi => wasi::CAPABILITY,
+        Interface::Cluster => cluster::CAPABILITY,
+        Interface::Http => http::CAPABILITY,
     }
 }
 

@@ -33,7 +33,7 @@ const COMPILERS_MAX: usize = 2;
 const THREADS: &str = "4";
 /// Bytes of machine code for one byte of the largest component. Measured: 2 to 5 for real components, more for tiny ones
 /// and for bombs; what exceeds it does not fit into memory in useful numbers.
-const GROWTH: u64 = 16;
+const GROWTH: u64 = 6;
 /// Bytes of machine code that even a tiny component may have.
 const ARTEFACT_MIN: u64 = 16 * 1024 * 1024;
 /// Bytes of an error of the compiler.

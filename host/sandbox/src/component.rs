@@ -25,6 +25,7 @@ use crate::lane::Lanes;
 use crate::machine::Machine;
 use crate::outcome;
 use crate::prepared::{Exports, Linked, Prepared};
+use crate::process;
 use crate::state::{Access, State};
 use crate::text::shown;
 
@@ -287,12 +288,18 @@ impl Sandbox {
         let instantiated = machine.drive(&clock, pre.instantiate_async(&mut store)).await;
         let described = match instantiated {
             Ok(instance) => {
-                check_exports(&mut store, &instance, &exports(&loaded.compiled), &loaded.worlds)?;
-                if loaded.worlds.contains(&World::Hooks) {
+                let exports = exports(&loaded.compiled);
+                check_exports(&mut store, &instance, &exports, &loaded.worlds)?;
+                if let (None, Some(config), Some(run)) = (exports.run, exports.process_config, exports.process_run) {
+                    let config = process::config(&mut store, &instance, config, run).map_err(|error| misfit(&error))?;
+                    let printed = machine.drive(&clock, config.call_async(&mut store, ())).await;
+                    printed.map(|(printed,)| process::declarations(&printed))
+                } else if loaded.worlds.contains(&World::Hooks) {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
-                    machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await
+                    let hooks = machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await;
+                    hooks.map(|hooks| Ok(hooks.into_iter().map(contract::declaration).collect()))
                 } else {
-                    Ok(Vec::new())
+                    Ok(Ok(Vec::new()))
                 }
             }
             Err(error) => Err(error),
@@ -300,7 +307,7 @@ impl Sandbox {
         let mut state = store.into_data();
         loaded.describe_log = state.take_log();
         let declarations = match described {
-            Ok(declarations) => declarations,
+            Ok(declarations) => declarations?,
             Err(error) => {
                 let end = outcome::failed(&error, &self.limits, state.panic.take());
                 return Err(LoadError::Describe { end, log: std::mem::take(&mut loaded.describe_log) });
@@ -310,7 +317,7 @@ impl Sandbox {
             let what = format!("it has {} hooks, more than {HOOKS_PER_PACKAGE}", declarations.len());
             return Err(LoadError::BadDeclaration { what });
         }
-        loaded.hooks = declarations.into_iter().map(contract::declaration).collect();
+        loaded.hooks = declarations;
         check_declarations(&loaded.hooks)
     }
 }
@@ -328,17 +335,20 @@ impl Component {
 
 fn exports(component: &wasmtime::component::Component) -> Exports {
     let (major, minor, patch) = contract::VERSION;
-    let find = |interface: World, function: &str| {
-        let name = format!("{}/{}@{major}.{minor}.{patch}", contract::PACKAGE, interface.as_str());
+    let find = |interface: &str, function: &str| {
+        // wasmtime also finds the exports of earlier patch versions.
+        let name = format!("{}/{interface}@{major}.{minor}.{patch}", contract::PACKAGE);
         let instance = component.get_export_index(None, &name)?;
         component.get_export_index(Some(&instance), function)
     };
     Exports {
-        run: find(World::Hooks, "run"),
-        check: find(World::CheckSettings, "check"),
-        enabled: find(World::CheckEnabled, "check"),
-        project: find(World::Filter, "project"),
-        assess: find(World::AssessHealth, "assess"),
+        run: find(World::Hooks.as_str(), "run"),
+        process_config: find(process::INTERFACE, "config"),
+        process_run: find(process::INTERFACE, "run"),
+        check: find(World::CheckSettings.as_str(), "check"),
+        enabled: find(World::CheckEnabled.as_str(), "check"),
+        project: find(World::Filter.as_str(), "project"),
+        assess: find(World::AssessHealth.as_str(), "assess"),
     }
 }
 

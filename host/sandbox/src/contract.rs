@@ -17,6 +17,32 @@ wasmtime::component::bindgen!({
     },
 });
 
+/// The imports that wait for I/O.
+pub(crate) mod external {
+    wasmtime::component::bindgen!({ path: "wit", world: "external", imports: { default: async | trappable } });
+}
+
+/// The files of `wit/`, for tools that generate bindings.
+pub const WIT_FILES: [(&str, &str); 12] = {
+    macro_rules! files {
+        ($($name:literal),*) => { [$(($name, include_str!(concat!("../wit/", $name)))),*] };
+    }
+    files!(
+        "cluster.wit",
+        "hooks.wit",
+        "host.wit",
+        "http.wit",
+        "optional.wit",
+        "patch-collector.wit",
+        "process.wit",
+        "review.wit",
+        "snapshots.wit",
+        "types.wit",
+        "values.wit",
+        "world.wit"
+    )
+};
+
 /// What the handles of guests stand for. Nothing is stored behind them: a handle is a number.
 pub(crate) mod handles {
     /// The collector of operations; there is one for each run, and the guest only borrows it.
@@ -32,7 +58,7 @@ use exports::barbless::hooks::hooks as wit;
 /// Package of the contract.
 pub(crate) const PACKAGE: &str = "barbless:hooks";
 /// Version of the contract that this host speaks.
-pub(crate) const VERSION: (u64, u64, u64) = (0, 1, 0);
+pub(crate) const VERSION: (u64, u64, u64) = (0, 1, 1);
 
 /// Answer of `check-settings`.
 #[derive(Debug, ComponentType, Lift)]

@@ -279,7 +279,6 @@ pub enum PrepareError {
         /// The import.
         import: String,
         /// The decision.
-        #[source]
         denial: Denial,
     },
     /// The engine cannot link it, although everything it imports is granted.

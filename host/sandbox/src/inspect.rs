@@ -11,6 +11,7 @@ use wasmparser::{Chunk, Encoding, Parser, Payload, Validator, WasmFeatures};
 use crate::component::World;
 use crate::contract;
 use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
+use crate::process;
 use crate::text::shown;
 
 /// Modules and components inside of a component; interpreters have about fifty.
@@ -206,6 +207,10 @@ fn classify(imports: Vec<String>, exports: Vec<String>) -> Result<Scan, LoadErro
     let mut newer = None;
     for export in &exports {
         match contract_name(export) {
+            Some((process::INTERFACE, Spoken::Ours)) => {
+                scan.worlds.insert(World::Hooks);
+                scan.interfaces.extend(process::IMPLIED);
+            }
             Some((name, Spoken::Ours)) => {
                 scan.worlds.extend(World::ALL.into_iter().find(|world| world.as_str() == name));
             }
@@ -271,7 +276,11 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
         let known = interface == "types"
             || Interface::parse(interface).is_some()
             || World::ALL.into_iter().any(|world| world.as_str() == interface);
-        if known || version.patch <= patch { Spoken::Ours } else { Spoken::Newer }
+        match interface {
+            "cluster" | "http" | process::INTERFACE if version.patch == 0 => Spoken::Other,
+            _ if known || interface == process::INTERFACE || version.patch <= patch => Spoken::Ours,
+            _ => Spoken::Newer,
+        }
     } else if (version.major, version.minor) > (major, minor) {
         Spoken::Newer
     } else {

@@ -14,6 +14,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use barbless_domain::identity::ApplicationId;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+/// Runs of one application that can wait for a response at the same time.
+const WAITING_MAX: usize = 4;
+
 /// Calls of one application that may ask for a permit or have one, on a machine with so many permits.
 pub(crate) fn width(permits: usize) -> usize {
     permits.div_ceil(2).max(1)
@@ -23,6 +26,7 @@ pub(crate) fn width(permits: usize) -> usize {
 pub(crate) struct Lane {
     application: ApplicationId,
     gate: Semaphore,
+    waiting: Semaphore,
     lanes: Arc<Lanes>,
 }
 
@@ -31,6 +35,11 @@ impl Lane {
     pub(crate) async fn place(&self) -> Option<SemaphorePermit<'_>> {
         // Never closed.
         self.gate.acquire().await.ok()
+    }
+
+    /// Waits for one of the application's places for runs that can make requests.
+    pub(crate) async fn waiting_place(&self) -> Option<SemaphorePermit<'_>> {
+        self.waiting.acquire().await.ok()
     }
 }
 
@@ -62,7 +71,12 @@ impl Lanes {
             return lane;
         }
         let gate = Semaphore::new(width(permits));
-        let lane = Arc::new(Lane { application: application.clone(), gate, lanes: Arc::clone(self) });
+        let lane = Arc::new(Lane {
+            application: application.clone(),
+            gate,
+            waiting: Semaphore::new(WAITING_MAX),
+            lanes: Arc::clone(self),
+        });
         lanes.insert(application.clone(), Arc::downgrade(&lane));
         lane
     }

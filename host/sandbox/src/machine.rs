@@ -27,6 +27,8 @@ const INSTANCES_MAX: u32 = 50;
 const MEMORIES_MAX: u32 = 4;
 /// Tables of one component.
 const TABLES_MAX: u32 = 8;
+/// Runs that wait for a response without a permit. Each keeps its instance and memory.
+const WAITING_MAX: usize = 32;
 /// Idle ticks after which the ticker goes to sleep: one second keeps busy hosts from waking it for every call.
 const IDLE_TICKS: u32 = 100;
 
@@ -51,6 +53,8 @@ pub(crate) fn settings(limits: &GuestLimits) -> wasmtime::Config {
         .wasm_custom_page_sizes(false)
         .cranelift_opt_level(wasmtime::OptLevel::Speed)
         .memory_init_cow(true)
+        // A pre-initialised heap has gaps. Without an image, its data would be copied for each call.
+        .memory_guaranteed_dense_image_size(64 << 20)
         .generate_address_map(true)
         .wasm_backtrace_details(wasmtime::WasmBacktraceDetails::Disable)
         .max_wasm_stack(stack(limits))
@@ -98,6 +102,7 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
 pub(crate) struct Machine {
     engine: Engine,
     permits: Semaphore,
+    waiting: Semaphore,
     in_flight: usize,
     pulse: Arc<Pulse>,
     ticker: Option<JoinHandle<()>>,
@@ -129,7 +134,8 @@ impl Machine {
             })
             .map_err(|source| SandboxError::Ticker { source })?;
         let in_flight = config.in_flight.max(1);
-        Ok(Self { engine, permits: Semaphore::new(in_flight), in_flight, pulse, ticker: Some(ticker) })
+        let (permits, waiting) = (Semaphore::new(in_flight), Semaphore::new(WAITING_MAX));
+        Ok(Self { engine, permits, waiting, in_flight, pulse, ticker: Some(ticker) })
     }
 
     fn engine(config: &Config) -> Result<Engine, SandboxError> {
@@ -171,6 +177,12 @@ impl Machine {
         let place = lane.place().await?;
         let permit = self.permit().await?;
         Some(Permit { _permit: permit, _place: place })
+    }
+
+    /// The right to keep a store without a permit. Had before the first permit, so that a run never waits while it has one.
+    pub(crate) async fn waiting_permit<'a>(&'a self, lane: &'a Lane) -> Option<Permit<'a>> {
+        let place = lane.waiting_place().await?;
+        Some(Permit { _permit: self.waiting.acquire().await.ok()?, _place: place })
     }
 
     /// A store for one call.

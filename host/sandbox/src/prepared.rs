@@ -2,9 +2,13 @@
 
 use std::sync::Arc;
 
+use barbless_domain::external::Exchange;
+use barbless_domain::grant::Interface;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
+use tokio::sync::mpsc;
+use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, InstancePre, Lift, Lower, Resource};
 
 use crate::capability;
@@ -14,9 +18,11 @@ use crate::contract::{
     WitHealthStatus, WitVerdict,
 };
 use crate::error::CallError;
+use crate::external::{Recorded, Responder};
 use crate::lane::Lane;
 use crate::machine::Machine;
 use crate::outcome;
+use crate::process;
 use crate::state::{Access, State};
 use crate::text::shown;
 
@@ -44,6 +50,8 @@ pub(crate) struct Linked {
 /// Places of the functions of the component.
 pub(crate) struct Exports {
     pub(crate) run: Option<ComponentExportIndex>,
+    pub(crate) process_config: Option<ComponentExportIndex>,
+    pub(crate) process_run: Option<ComponentExportIndex>,
     pub(crate) check: Option<ComponentExportIndex>,
     pub(crate) enabled: Option<ComponentExportIndex>,
     pub(crate) project: Option<ComponentExportIndex>,
@@ -141,38 +149,63 @@ impl Prepared {
     ///
     /// *Malicious guests*: every limit of [`GuestLimits`] holds; guest code gives way to other tasks at every tick.
     pub async fn run(&self, input: &Arc<RunInput>) -> RunOutcome {
-        let machine = &self.linked.machine;
-        let Some(run) = self.linked.exports.run else {
-            return fault("the component does not export 'hooks'");
-        };
-        let Some(_permit) = machine.permit_by(&self.linked.lane).await else {
-            return fault("the sandbox is shutting down");
-        };
-        let state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits));
+        self.run_with(input, &Recorded::default()).await.0
+    }
+
+    /// Runs a hook whose `cluster` and `http` requests go to a responder, and returns them with their responses. The run
+    /// holds no permit while it waits for one, and that time counts towards its wall-clock limit.
+    pub async fn run_with(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> (RunOutcome, Vec<Exchange>) {
+        let Linked { machine, lane, component, .. } = &*self.linked;
+        let makes_requests = [Interface::Cluster, Interface::Http].iter().any(|it| component.interfaces().contains(it));
+        let _waiting = if makes_requests { machine.waiting_permit(lane).await } else { None };
+        let mut permit = machine.permit_by(lane).await;
+        if permit.is_none() {
+            return (fault("the sandbox is shutting down"), Vec::new());
+        }
+        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits));
+        let (outbox, inbox) = makes_requests.then(|| mpsc::channel(1)).unzip();
+        state.requests.outbox = outbox;
         let clock = Arc::clone(&state.clock);
         let mut store = machine.store(state);
-        let returned = machine
-            .drive(&clock, async {
-                let instance = self.linked.pre.instantiate_async(&mut store).await?;
-                // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
-                let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut store, run)?;
-                let context = contract::context(input);
-                // There is one collector; its number says nothing.
-                let patches = Resource::new_borrow(0);
-                let (result,) = function.call_async(&mut store, (&input.hook, &context, patches)).await?;
-                Ok(result)
-            })
-            .await;
+        let serve = async {
+            let Some(mut inbox) = inbox else { return std::future::pending().await };
+            while let Some((request, reply)) = inbox.recv().await {
+                drop(permit.take());
+                let response = responder.respond(&request).await;
+                permit = machine.permit_by(lane).await;
+                // The run may have timed out.
+                let _ = reply.send(response);
+            }
+            std::future::pending().await
+        };
+        let returned = tokio::select! {
+            biased;
+            returned = machine.drive(&clock, self.call_hook(&mut store, input)) => returned,
+            never = serve => never,
+        };
         let mut state = store.into_data();
         let usage = state.usage();
-        let end = match returned {
-            Ok(Ok(())) => RunEnd::Ok,
-            Ok(Err(error)) => outcome::hook_error(error),
-            Err(error) => outcome::failed(&error, &self.limits, state.panic.take()),
-        };
+        let end = returned.unwrap_or_else(|error| outcome::failed(&error, &self.limits, state.panic.take()));
         let mut outcome = RunOutcome::new(end, usage);
         capability::record(&mut state, &mut outcome);
-        outcome
+        (outcome, state.requests.exchanges)
+    }
+
+    async fn call_hook(&self, store: &mut Store<State>, input: &RunInput) -> wasmtime::Result<RunEnd> {
+        let Linked { exports, component, pre, .. } = &*self.linked;
+        let Some(run) = exports.run.or(exports.process_run) else {
+            return Ok(RunEnd::HostFault { what: "the component does not export 'hooks'".to_owned() });
+        };
+        let instance = pre.instantiate_async(&mut *store).await?;
+        if exports.run.is_none() {
+            return Box::pin(process::run(store, &instance, run, component.hooks(), input)).await;
+        }
+        // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
+        let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
+        let context = contract::context(input);
+        // There is one collector; its number says nothing.
+        let (result,) = function.call_async(store, (&input.hook, &context, Resource::new_borrow(0))).await?;
+        Ok(result.map_or_else(outcome::hook_error, |()| RunEnd::Ok))
     }
 
     /// Asks `check-settings`. It sees `log` and `instance` alone.

@@ -13,6 +13,7 @@ use crate::capability::patches::Patches;
 use crate::capability::snapshots::Snapshots;
 use crate::capability::values::Document;
 use crate::capability::wasi::Wasi;
+use crate::external::Requests;
 use crate::machine::CallClock;
 use crate::outcome::Stop;
 
@@ -42,6 +43,7 @@ pub(crate) struct State {
     pub(crate) reply: Option<barbless_domain::webhook::Reply>,
     pub(crate) wasi: Option<Box<Wasi>>,
     pub(crate) random: Option<Box<ChaCha20Rng>>,
+    pub(crate) requests: Requests,
     host_calls: u64,
     handles: u32,
 }
@@ -68,6 +70,7 @@ impl State {
             reply: None,
             wasi: None,
             random: None,
+            requests: Requests::default(),
             host_calls: 0,
             handles: 0,
         }

@@ -297,7 +297,8 @@ impl Guest {
 /// Wraps a core module as a component of a world of the contract.
 pub(crate) fn component(module: &[u8], world: &str) -> Vec<u8> {
     let mut resolve = Resolve::default();
-    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit");
+    // The released contract, so that these tests also show that its components keep running.
+    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit/released/0.1.0");
     let (package, _) = resolve.push_dir(wit).expect("the contract parses");
     let package = match world {
         "wasi-hook" => resolve.push_str("wasi.wit", WASI).expect("the part of WASI parses"),

@@ -83,7 +83,7 @@ fn what_is_wrong_with_a_component_has_a_name() {
         ("WASI 0.3", importing("wasi:io/poll@0.3.0"), "ComponentUnknownImport"),
         ("a newer minor", importing("barbless:hooks/log@0.2.0"), "ComponentNewerContract"),
         ("a newer major", importing("barbless:hooks/log@1.0.0"), "ComponentNewerContract"),
-        ("a newer patch with something new", importing("barbless:hooks/cluster@0.1.7"), "ComponentNewerContract"),
+        ("a newer patch with something new", importing("barbless:hooks/files@0.1.7"), "ComponentNewerContract"),
     ] {
         let error = load(wasm).expect_err(what);
         assert_eq!(error.reason(), reason, "{what}: {error} ({error:?})");
@@ -188,7 +188,7 @@ fn an_import_that_is_not_granted_is_named_with_its_grant() {
     let PrepareError::NotGranted { import, denial } = &error else { panic!("{error:?}") };
     assert_eq!(import, "barbless:hooks/clock@0.1.0");
     assert_eq!(denial.reason, "InterfaceNotGranted");
-    assert!(error.hint().contains("'clock'"), "{}", error.hint());
+    assert!(error.hint().contains("extraInterfaces: [clock]"), "{}", error.hint());
     let clock = Grant { interfaces: BTreeSet::from([Interface::PatchCollector, Interface::Clock]), ..Grant::none() };
     assert!(sandbox().prepare(&component, &application(), &clock).is_ok());
 }

@@ -1,0 +1,24 @@
+//! `http`: requests during a run. Hosts and addresses are checked by whoever sends them.
+
+use barbless_domain::external::{HttpRequest, HttpResponse, Request, Response};
+use wasmtime::Result;
+use wasmtime::component::HasSelf;
+
+use super::Capability;
+use crate::contract::external::barbless::hooks::http::{self as wit, HttpError};
+use crate::state::State;
+
+pub(super) const CAPABILITY: Capability =
+    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: |_, _| {} };
+
+impl wit::Host for State {
+    async fn send(&mut self, request: wit::Request) -> Result<std::result::Result<wit::Response, HttpError>> {
+        let wit::Request { method, url, headers, body, timeout_ms } = request;
+        Ok(match self.request(Request::Http(HttpRequest { method, url, headers, body, timeout_ms })).await? {
+            Response::Http(HttpResponse { status, headers, body }) => Ok(wit::Response { status, headers, body }),
+            Response::Denied(why) => Err(HttpError::Denied(why)),
+            Response::Failed(why) => Err(HttpError::Failed(why)),
+            _ => Err(HttpError::Failed("the response does not belong to the request".to_owned())),
+        })
+    }
+}

@@ -1,0 +1,94 @@
+//! Carries the requests of `cluster` and `http` out of the store, within their limits, and records the responses.
+
+use std::pin::Pin;
+
+use barbless_domain::external::{
+    CLUSTER_REQUESTS, Exchange, HTTP_REQUESTS, RECORDED_BYTES, REQUEST_BYTES, Request, Response,
+};
+use barbless_domain::run::{LogLevel, Sum};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::outcome::Stop;
+use crate::state::State;
+
+/// A response that is on its way.
+pub type PendingResponse<'a> = Pin<Box<dyn Future<Output = Response> + Send + 'a>>;
+
+/// Answers the requests of one run: the cluster and the network, a record, or a test case.
+pub trait Responder: Sync {
+    /// Answers one request. It must check the grant.
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a>;
+}
+
+/// Answers from the exchanges of an earlier run.
+#[derive(Debug, Default)]
+pub struct Recorded(std::sync::Mutex<Vec<Exchange>>);
+
+impl From<Vec<Exchange>> for Recorded {
+    fn from(exchanges: Vec<Exchange>) -> Self {
+        Self(exchanges.into())
+    }
+}
+
+impl Responder for Recorded {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        let mut recorded = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        Box::pin(std::future::ready(barbless_domain::external::replay(&mut recorded, request)))
+    }
+}
+
+pub(crate) type Question = (Request, oneshot::Sender<Response>);
+
+/// The requests of one run.
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    /// Absent outside a run.
+    pub(crate) outbox: Option<mpsc::Sender<Question>>,
+    pub(crate) exchanges: Vec<Exchange>,
+    bytes: usize,
+}
+
+impl State {
+    /// Waits for the response. Outside a run, that is an error which the guest can handle.
+    pub(crate) async fn request(&mut self, request: Request) -> Result<Response, Stop> {
+        self.count()?;
+        let unavailable = || Response::Failed("requests can be made only while a hook runs".to_owned());
+        let Some(outbox) = self.requests.outbox.clone() else { return Ok(unavailable()) };
+        self.requests.admit(&request)?;
+        let (sender, receiver) = oneshot::channel();
+        // If the run has ended, the receiver says so.
+        let _ = outbox.send((request.clone(), sender)).await;
+        let mut response = receiver.await.unwrap_or_else(|_| unavailable());
+        if self.requests.bytes + Sum::of(&response).bytes > RECORDED_BYTES {
+            response = Response::Failed(format!("the responses of this run exceed {} MiB", RECORDED_BYTES >> 20));
+        }
+        self.requests.bytes += Sum::of(&response).bytes;
+        // Many hooks take any error for absence, so a missing grant would go unnoticed.
+        if let Response::Denied(why) = &response {
+            self.log.write(LogLevel::Warn, &format!("request denied: {why}"), &[]);
+        }
+        self.requests.exchanges.push(Exchange { request, response: response.clone() });
+        Ok(response)
+    }
+}
+
+impl Requests {
+    fn admit(&mut self, request: &Request) -> Result<(), Stop> {
+        let is_http = |request: &Request| matches!(request, Request::Http(_));
+        let (most, what) = if is_http(request) { (HTTP_REQUESTS, "HTTP") } else { (CLUSTER_REQUESTS, "cluster") };
+        if self.exchanges.iter().filter(|it| is_http(&it.request) == is_http(request)).count() >= most {
+            return Err(Stop::BadOutput(format!("more than {most} {what} requests")));
+        }
+        let bytes = Sum::of(request).bytes;
+        // A body is recorded in base64.
+        let encoding = if let Request::Http(http) = request { http.body.len() / 3 } else { 0 };
+        if bytes - encoding > REQUEST_BYTES {
+            return Err(Stop::BadOutput(format!("a {what} request exceeds {} MiB", REQUEST_BYTES >> 20)));
+        }
+        self.bytes += bytes;
+        if self.bytes > RECORDED_BYTES {
+            return Err(Stop::BadOutput(format!("requests and responses exceed {} MiB", RECORDED_BYTES >> 20)));
+        }
+        Ok(())
+    }
+}

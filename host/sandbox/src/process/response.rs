@@ -1,0 +1,219 @@
+//! The output files of a hook. They pass through the same capabilities, and limits, as the calls of any other hook.
+
+use barbless_domain::declaration::v1::printed::target_kind;
+use barbless_domain::package::document::Document;
+use barbless_domain::run::RunInput;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+use wasmtime::Result;
+use wasmtime::component::{ComponentType, Lift, Resource};
+
+use crate::contract::barbless::hooks::patch_collector::{
+    HostPatchCollector as _, ObjectRef, Options, Propagation, Subresource,
+};
+use crate::contract::barbless::hooks::{metrics, review, values};
+use crate::outcome::Stop;
+use crate::state::State;
+use crate::text::shown;
+
+#[derive(ComponentType, Lift)]
+#[component(record)]
+pub(super) struct Response {
+    pub(super) error: Option<String>,
+    operations: String,
+    values: String,
+    #[component(name = "config-values")]
+    config_values: String,
+    metrics: String,
+    review: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Operation {
+    operation: String,
+    api_version: Option<String>,
+    kind: String,
+    namespace: Option<String>,
+    name: String,
+    subresource: Option<String>,
+    #[serde(alias = "object", alias = "mergePatch", alias = "jsonPatch", alias = "jqFilter")]
+    content: Value,
+    // module-sdk writes the plural.
+    #[serde(alias = "ignoreMissingObjects")]
+    ignore_missing_object: bool,
+    ignore_hook_error: bool,
+}
+
+#[derive(Deserialize)]
+struct ValuesPatch {
+    op: String,
+    path: String,
+    #[serde(default)]
+    value: Value,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Metric {
+    name: String,
+    action: String,
+    value: Option<f64>,
+    add: Option<f64>,
+    set: Option<f64>,
+    labels: Option<Map<String, Value>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Review {
+    allowed: bool,
+    message: String,
+    warnings: Vec<String>,
+    converted_objects: Option<Vec<Value>>,
+    failed_message: Option<String>,
+}
+
+fn bad<T>(what: impl AsRef<str>) -> Result<T> {
+    Err(Stop::BadOutput(shown(what.as_ref(), 1024)).into())
+}
+
+/// Calls `each` for every item of a sequence of JSON objects, or of arrays of them.
+fn for_each<T: DeserializeOwned>(what: &str, text: &str, mut each: impl FnMut(T) -> Result<()>) -> Result<()> {
+    for value in serde_json::Deserializer::from_str(text).into_iter() {
+        let items = match value {
+            Ok(Value::Array(items)) => items,
+            Ok(value) => vec![value],
+            Err(error) => return bad(format!("the {what} are not valid JSON: {error}")),
+        };
+        for item in items {
+            // serde's message would quote the value, which may be secret.
+            let Ok(item) = T::deserialize(item) else {
+                return bad(format!("one of the {what} has a missing or mistyped field"));
+            };
+            each(item)?;
+        }
+    }
+    Ok(())
+}
+
+impl Response {
+    pub(super) fn collect(&self, state: &mut State, input: &RunInput) -> Result<()> {
+        for_each("operations", &self.operations, |it: Operation| it.collect(state))?;
+        if self.error.is_some() {
+            return Ok(());
+        }
+        for_each("settings patches", &self.config_values, |it: ValuesPatch| {
+            bad(format!("it changes the setting {}, but settings belong to the user: set a value instead", it.path))
+        })?;
+        let prefix = super::values_key(input).map(|key| format!("/{key}")).unwrap_or_default();
+        for_each("values patches", &self.values, |it: ValuesPatch| it.collect(state, &prefix))?;
+        for_each("metrics", &self.metrics, |it: Metric| it.collect(state))?;
+        for_each("webhook responses", &self.review, |it: Review| it.collect(state))
+    }
+}
+
+impl Operation {
+    fn collect(self, state: &mut State) -> Result<()> {
+        let Self { operation, content, ignore_missing_object, .. } = self;
+        let subresource = match self.subresource.unwrap_or_default().trim_start_matches('/') {
+            "" => None,
+            "status" => Some(Subresource::Status),
+            "scale" => Some(Subresource::Scale),
+            other => return bad(format!("{operation}: the subresource '{other}' is not supported")),
+        };
+        let options = Options { subresource, ignore_missing_object, on_failure: self.ignore_hook_error };
+        let api_version = self.api_version.unwrap_or_default();
+        let target = || match target_kind(&api_version, &self.kind) {
+            Some((api_version, kind)) => Ok(ObjectRef {
+                api_version: api_version.to_owned(),
+                kind: kind.to_owned(),
+                namespace: self.namespace.unwrap_or_default(),
+                name: self.name,
+            }),
+            None => bad(format!("{operation}: the kind '{}' needs an apiVersion", self.kind)),
+        };
+        // An object or a patch can also be a string of YAML.
+        let json = || match &content {
+            Value::String(text) => Document::parse_lenient("", text).map_or(Value::Null, |it| it.value).to_string(),
+            other => other.to_string(),
+        };
+        let this = Resource::new_borrow(0);
+        match operation.as_str() {
+            "Create" => state.create(this, json(), options),
+            "CreateIfNotExists" => state.create_if_not_exists(this, json(), options),
+            "CreateOrUpdate" => state.create_or_update(this, json(), options),
+            "Apply" => state.apply(this, json(), options),
+            "MergePatch" => state.merge_patch(this, target()?, json(), options),
+            "JSONPatch" => state.json_patch(this, target()?, json(), options),
+            "JQPatch" => state.jq_patch(this, target()?, content.as_str().unwrap_or_default().to_owned(), options),
+            "Delete" => state.delete(this, target()?, Propagation::Foreground, options),
+            "DeleteInBackground" => state.delete(this, target()?, Propagation::Background, options),
+            "DeleteNonCascading" => state.delete(this, target()?, Propagation::Orphan, options),
+            other => bad(format!("'{other}' is not an operation")),
+        }
+    }
+}
+
+impl ValuesPatch {
+    fn collect(self, state: &mut State, prefix: &str) -> Result<()> {
+        let Self { op, path, mut value } = self;
+        let Some(mut pointer) = path.strip_prefix(prefix).filter(|it| it.is_empty() || it.starts_with('/')) else {
+            return bad(format!("it changes the value {path}, but a module can change only those below {prefix}"));
+        };
+        // `add` inserts into an array, where `set` would replace an element.
+        if let ("add", Some((parent, Ok(index)))) = (op.as_str(), pointer.rsplit_once('/').map(|(a, b)| (a, b.parse())))
+            && let Some(text) = values::Host::get(state, parent.to_owned())?
+            && let Ok(mut items) = serde_json::from_str::<Vec<Value>>(&text)
+            && index <= items.len()
+        {
+            items.insert(index, value);
+            (pointer, value) = (parent, Value::Array(items));
+        }
+        let result = match op.as_str() {
+            "add" | "replace" => values::Host::set(state, pointer.to_owned(), value.to_string())?,
+            "remove" => values::Host::remove(state, pointer.to_owned())?,
+            other => return bad(format!("the values patch '{other}' is not supported")),
+        };
+        use values::ValuesError::{BadJson, BadPath, BadPointer, ReadOnly, TooLarge};
+        match result {
+            Ok(()) => Ok(()),
+            Err(BadPointer(why) | BadJson(why) | BadPath(why) | ReadOnly(why)) => bad(format!("value {path}: {why}")),
+            Err(TooLarge) => bad(format!("value {path}: the values would exceed their size limit")),
+        }
+    }
+}
+
+impl Metric {
+    fn collect(self, state: &mut State) -> Result<()> {
+        let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let labels = self.labels.into_iter().flatten().map(|(name, value)| (name, text(value))).collect();
+        match (self.action.as_str(), self.value, self.add, self.set) {
+            ("add", Some(value), ..) | ("", _, Some(value), _) => {
+                metrics::Host::counter_add(state, self.name, value, labels)
+            }
+            ("set", Some(value), ..) | ("", _, _, Some(value)) => {
+                metrics::Host::gauge_set(state, self.name, value, labels)
+            }
+            ("observe", Some(value), ..) => metrics::Host::histogram_observe(state, self.name, value, labels),
+            // Each run replaces the gauges of the one before.
+            ("expire", ..) => Ok(()),
+            _ => bad(format!("metric '{}' needs a value and the action add, set or observe", self.name)),
+        }
+    }
+}
+
+impl Review {
+    fn collect(self, state: &mut State) -> Result<()> {
+        let answer = match (self.failed_message, self.converted_objects) {
+            (Some(message), _) => return bad(format!("the conversion failed: {message}")),
+            (None, Some(objects)) => review::Answer::Converted(objects.iter().map(Value::to_string).collect()),
+            (None, None) if self.allowed => {
+                review::Answer::Allow(review::Allowed { warnings: self.warnings, object: None })
+            }
+            (None, None) => review::Answer::Deny(self.message),
+        };
+        review::Host::respond(state, answer)
+    }
+}
