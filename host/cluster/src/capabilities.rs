@@ -34,6 +34,12 @@ impl Capabilities {
         kinds.chain(self.versions.keys().cloned()).collect()
     }
 
+    /// Group versions, such as `v1` and `apps/v1`.
+    #[must_use]
+    pub fn group_versions(&self) -> Vec<String> {
+        self.versions.keys().cloned().collect()
+    }
+
     /// The group versions that exist, but whose kinds have never been discovered.
     pub fn undiscovered(&self) -> impl Iterator<Item = &str> {
         self.failed.iter().filter(|it| self.versions.get(*it).is_none_or(Kinds::is_empty)).map(String::as_str)

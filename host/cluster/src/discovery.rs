@@ -119,6 +119,22 @@ impl Discovery {
         found.ok_or_else(missing)
     }
 
+    /// The kinds of the group version of `wanted`. They are asked for again if its kind is not among them.
+    pub(crate) async fn kinds(&self, cluster: &Cluster, wanted: &Gvk) -> Result<Vec<Resource>, Error> {
+        match self.resolve(cluster, wanted).await {
+            Ok(_) | Err(Error::KindNotServed { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        let entry = self.entries.lock().unwrap_or_else(PoisonError::into_inner).get(&wanted.api_version()).cloned();
+        match entry {
+            Some(entry) => Ok(entry.kinds.values().cloned().collect()),
+            // The cache was cleared meanwhile, which must not look like an empty group.
+            None => Ok(by_kind(wanted, kinds_of(cluster.client(), &wanted.api_version()).await?.resources)
+                .into_values()
+                .collect()),
+        }
+    }
+
     /// The lock of a group version.
     fn turn(&self, api_version: &str) -> Arc<tokio::sync::Mutex<()>> {
         let mut asking = self.asking.lock().unwrap_or_else(PoisonError::into_inner);

@@ -133,6 +133,14 @@ impl Cluster {
         self.inner.discovery.resolve(self, gvk).await
     }
 
+    /// All kinds of the API version of `gvk`; none if that is not served.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn kinds_beside(&self, gvk: &Gvk) -> Result<Vec<Resource>, Error> {
+        self.inner.discovery.kinds(self, gvk).await
+    }
+
     /// What is known about kinds.
     pub(crate) fn discovery(&self) -> &discovery::Discovery {
         &self.inner.discovery

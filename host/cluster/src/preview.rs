@@ -517,14 +517,14 @@ impl Look<'_> {
 fn by_policy(target: &ObjectRef, object: &Value, exists: bool) -> Option<PlannedChange> {
     let directives = Directives::of(object);
     let policies = &directives.resource_policies;
-    let anew = directives.delete_policies.contains(&DeletePolicy::BeforeHookCreation)
+    let recreated = directives.delete_policies.contains(&DeletePolicy::BeforeHookCreation)
         && !policies.contains(&ResourcePolicy::SkipRecreate)
         && target.gvk.kind != "CustomResourceDefinition";
     let left = |what: &str| Some(PlannedChange::Left(format!("its resource policy says that it is not {what}")));
     match exists {
         false if policies.contains(&ResourcePolicy::SkipCreate) => left("created"),
         true if policies.contains(&ResourcePolicy::SkipUpdate) => left("changed"),
-        true if anew => Some(PlannedChange::Recreated("its delete policy says so".to_owned())),
+        true if recreated => Some(PlannedChange::Recreated("its delete policy removes it first".to_owned())),
         _ => None,
     }
 }

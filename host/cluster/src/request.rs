@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_domain::external::Selectors;
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
@@ -131,6 +132,25 @@ impl Cluster {
         self.list_in(&resource, namespace, labels, false).await
     }
 
+    /// Lists the objects that match two selectors, if there are at most 10,000.
+    ///
+    /// # Errors
+    /// As [`Self::list`], and if there are more.
+    pub async fn list_selected(
+        &self,
+        gvk: &Gvk,
+        namespace: Option<&str>,
+        Selectors { labels, fields }: &Selectors,
+    ) -> Result<Vec<Value>, Error> {
+        let resource = self.resolve(gvk).await?;
+        let selection =
+            Selection { labels, metadata_only: false, managed_fields: false, only: None, page: PAGE, pages: 20 };
+        let listed = self.list_by_fields(&resource, namespace, &selection, fields).await?;
+        let why = "there are too many objects; use a selector".to_owned();
+        let too_many = Error::BadRequest { action: "list", object: collection(&resource, namespace), why };
+        if listed.whole { Ok(listed.objects) } else { Err(too_many) }
+    }
+
     pub(crate) async fn list_in(
         &self,
         resource: &Resource,
@@ -155,6 +175,16 @@ impl Cluster {
         namespace: Option<&str>,
         selection: &Selection<'_>,
     ) -> Result<Listed, Error> {
+        self.list_by_fields(resource, namespace, selection, "").await
+    }
+
+    async fn list_by_fields(
+        &self,
+        resource: &Resource,
+        namespace: Option<&str>,
+        selection: &Selection<'_>,
+        fields: &str,
+    ) -> Result<Listed, Error> {
         const ACTION: &str = "list";
         let what = collection(resource, namespace);
         if let Err(why) = check_segment(namespace.unwrap_or_default()) {
@@ -164,6 +194,9 @@ impl Cluster {
         let mut params = ListParams::default().limit(selection.page);
         if !selection.labels.is_empty() {
             params = params.labels(selection.labels);
+        }
+        if !fields.is_empty() {
+            params = params.fields(fields);
         }
         let first = params.clone();
         let mut listed = Listed { objects: Vec::new(), whole: false };

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::report::Report;
 
-/// Bytes of one file of a package; a component is bounded again by the sandbox.
+/// Bytes of one file of a package, other than a component.
 pub const FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// Bytes of a whole package.
 pub const PACKAGE_BYTES: u64 = 256 * 1024 * 1024;
@@ -53,6 +53,12 @@ impl Bundles for Folder {
             }
         })
     }
+}
+
+/// The most bytes that the file at this path of a package can have.
+#[must_use]
+pub fn file_limit(path: &str) -> u64 {
+    if path.ends_with(".wasm") { barbless_domain::limits::COMPONENT_BYTES } else { FILE_BYTES }
 }
 
 /// Whether a path belongs to a bundle: sources of hooks, test cases, hidden files and what compilers leave do not.
@@ -130,8 +136,8 @@ fn below(folder: &Path, path: &str) -> Result<PackageSource, Report> {
     let mut source = PackageSource::new();
     let mut bytes_left = PACKAGE_BYTES;
     walk(folder, path, |path, inner| {
-        let bytes =
-            read_bounded(path, FILE_BYTES.min(bytes_left)).map_err(|report| report.at(path.display().to_string()))?;
+        let bytes = read_bounded(path, file_limit(inner).min(bytes_left))
+            .map_err(|report| report.at(path.display().to_string()))?;
         bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
         source.insert(inner, bytes).map_err(|problem| Report::new(&problem.reason, problem.to_string()))
     })?;

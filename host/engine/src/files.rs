@@ -33,7 +33,8 @@ pub fn read_values(path: &Path) -> Result<serde_json::Value, Report> {
     document.map(|it| it.value).map_err(|problems| Report::from(crate::report::failure_of(&problems)).exit(Exit::Usage))
 }
 
-fn read_text(path: &Path) -> Result<String, Report> {
+/// Reads a text file of at most 4 MiB.
+pub fn read_text(path: &Path) -> Result<String, Report> {
     const BYTES: u64 = 4 * 1024 * 1024;
     let place = path.display().to_string();
     let bytes = crate::bundle::read_bounded(path, BYTES).map_err(|report| report.at(&place))?;

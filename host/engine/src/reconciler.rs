@@ -30,6 +30,7 @@ mod capabilities;
 pub(crate) mod crds;
 mod delete_hooks;
 pub mod dry_run;
+pub mod external;
 mod filter_retries;
 mod generated;
 pub mod health;

@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use barbless_domain::error::is_out_of_space;
+use barbless_domain::external::Exchange;
 use barbless_domain::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::package::Package;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
@@ -120,6 +121,15 @@ pub struct Inputs {
     pub component: String,
 }
 
+/// What a replay needs besides the [`Inputs`].
+#[derive(Debug, Clone, Default)]
+pub struct Circumstances {
+    /// The limits that differed from the defaults.
+    pub limits: LimitOverrides,
+    /// The run's requests, with their responses.
+    pub exchanges: Vec<Exchange>,
+}
+
 /// The rings. A clone is cheap and shares them.
 #[derive(Debug, Clone)]
 pub struct RunLog {
@@ -156,6 +166,7 @@ impl Writer {
                 self.inputs_waiting.fetch_add(1, Ordering::Relaxed);
             } else {
                 new.inputs = None;
+                new.circumstances = Circumstances::default();
             }
         }
         let counted = usize::from(job.record.as_ref().is_some_and(|new| new.inputs.is_some()));
@@ -363,15 +374,15 @@ impl RunLog {
     /// as it is small. Does not wait for the disk. The second part says if it could not be handed to the disk; it is kept
     /// in memory then.
     pub fn add(&self, record: RunRecord, inputs: Option<Inputs>) -> (Arc<RunRecord>, Result<(), RunsError>) {
-        self.add_with_limits(record, inputs, LimitOverrides::default())
+        self.add_with(record, inputs, Circumstances::default())
     }
 
     /// The same for a run with other limits than the defaults. They are stored with its input, for replay.
-    pub fn add_with_limits(
+    pub fn add_with(
         &self,
         mut record: RunRecord,
         inputs: Option<Inputs>,
-        limits: LimitOverrides,
+        circumstances: Circumstances,
     ) -> (Arc<RunRecord>, Result<(), RunsError>) {
         record.id = self.state().next_id();
         let record = Arc::new(record);
@@ -400,7 +411,7 @@ impl RunLog {
             outline: record.input.clone(),
             component: record.component.clone(),
             inputs,
-            limits,
+            circumstances,
         };
         let handed = self.hand_over(Some(new), &dropped);
         (record, handed)

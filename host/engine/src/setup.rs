@@ -45,8 +45,10 @@ pub fn default_cache() -> Option<PathBuf> {
 pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Config, String), Report> {
     let kubeconfig = match path {
         Some(path) => Kubeconfig::read_from(path).map_err(|error| {
-            let report = bad_kubeconfig(&error).at(path.display().to_string());
-            if path.exists() { report } else { report.exit(Exit::NotFound) }
+            let missing =
+                || Report::new("BadKubeconfig", "there is no such file").hint("check the path of --kubeconfig");
+            let report = if path.exists() { bad_kubeconfig(&error) } else { missing().exit(Exit::NotFound) };
+            report.at(path.display().to_string())
         }),
         None => Kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
     };

@@ -37,7 +37,7 @@ pub fn read(path: &Path, selection: Selection) -> Result<Files, Report> {
     let mut files = BTreeMap::new();
     let mut bytes_left = CHART_BYTES;
     walk(path, selection, |path, inner| {
-        let most = if inner.ends_with(".wasm") { super::FILE_BYTES } else { FILE_BYTES };
+        let most = if inner.ends_with(".wasm") { super::file_limit(inner) } else { FILE_BYTES };
         let bytes = read_bounded(path, most.min(bytes_left)).map_err(|report| report.at(path.display().to_string()))?;
         bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
         files.insert(inner.to_owned(), bytes);

@@ -30,10 +30,11 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::mpsc;
 
 use super::bindings::{self, Trouble};
+use super::external::Granted;
 use super::instance::LoadedPackage;
 use super::selection::{Selection, Sharing};
 use super::{Context, Instance, Services, hooks, jq, package, release};
-use crate::redaction::secrets::output::{RunOutput, told};
+use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
 pub use super::release::Planned;
 
@@ -284,7 +285,8 @@ pub async fn run(
         seed: seed.into(),
     };
     let input = Arc::new(input);
-    let outcome = component.prepared.run(&input).await;
+    let responder = Granted { dry_run: true, ..Granted::new(context, &package) };
+    let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
     let mut said = RunOutput::of(&outcome);
     let effects = outcome.effects(hook);
     let mut operations = Vec::new();
@@ -303,7 +305,7 @@ pub async fn run(
             PredictedResult::AfterAnother => {}
         }
     }
-    let told = told(&input, package.declaration(hook), &said);
+    let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
     let (after, _) = context.instance.documents();
     let run = DryRunHook { hook: hook.to_owned(), trigger, failure, log: outcome.log, before, after, operations, told };
     Ok(run)

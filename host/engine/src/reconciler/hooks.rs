@@ -7,20 +7,22 @@
 use std::sync::Arc;
 
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::external::Exchange;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
-use barbless_domain::operation::{OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
+use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage, ValuesChange};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
+use super::external::Granted;
 use super::instance::{LinkedComponent, LoadedPackage};
 use super::{Context, Stop, jq};
 use crate::progress::Notice;
-use crate::redaction::secrets::output::{RunOutput, told};
-use crate::run_store::{Inputs, shown};
+use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
+use crate::run_store::{Circumstances, Inputs, shown};
 
 #[cfg(test)]
 mod tests;
@@ -38,14 +40,15 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
     let kept = (&*package, &*component);
     let input = Arc::new(input);
     let begun = Instant::now();
-    let outcome = tokio::select! {
-        outcome = component.prepared.run(&input) => outcome,
+    let responder = Granted::new(context, &package);
+    let (outcome, exchanges) = tokio::select! {
+        ran = component.prepared.run_with(&input, &responder) => ran,
         // The store goes with the future; nothing of the run is kept but that it was.
         () = stop.token.cancelled() => {
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             let end = RunEnd::Cancelled { why: stop.why().to_owned() };
             let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
-            let record = record(context, kept, &input, outline, end, outcome, Results::new());
+            let record = record(context, kept, (&input, Vec::new()), outline, end, outcome, Results::new());
             context.notice(Notice::Ran(record));
             return Answer::Cancelled;
         }
@@ -60,7 +63,7 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
         _ => outcome.end.clone(),
     };
-    let record = record(context, kept, &input, outline, end, outcome, results);
+    let record = record(context, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
     context.instance.redactor.add_found(&secrets);
     context.notice(Notice::Ran(record));
@@ -208,7 +211,8 @@ async fn settle(
     let manager = manager_of(&context.instance.id);
     let jq = jq::Patches::new(context);
     let executor = OperationExecutor { context, manager, jq };
-    let (results, interruption) = carry_out(checked, &Until::from_now(stop), &executor).await;
+    let (results, interruption) =
+        carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
     if let Some(why) = interruption {
         let refusal = Refusal::unsettled(hook, &why, &results);
         return (results, Err(refusal));
@@ -350,17 +354,20 @@ impl Perform for OperationExecutor<'_> {
     }
 }
 
-/// Carries operations out in order, until one fails or it has to end. The one that is under way then has a moment to end,
+/// Carries operations out in order, until it has to end. The one that is under way then has a moment to end,
 /// so that what became of it is known. Gives the results of all, and why it ended if something is left undone by that.
 async fn carry_out(
     operations: Vec<Operation>,
+    after_failure: impl Fn() -> AfterFailure,
     until: &Until<'_>,
     executor: &impl Perform,
 ) -> (Results, Option<Interruption>) {
     let mut results = Vec::with_capacity(operations.len());
     let mut interruption = None;
-    let mut failed = false;
+    // Read from the manifest only once something has failed.
+    let mut policy: Option<AfterFailure> = None;
     for operation in operations {
+        let failed = policy.is_some_and(|it| it.skips(&results, &operation));
         if !failed && interruption.is_none() {
             interruption = until.is_reached();
         }
@@ -383,7 +390,9 @@ async fn carry_out(
                 },
             }
         };
-        failed = matches!(result, OperationResult::Failed { .. });
+        if matches!(result, OperationResult::Failed { .. }) {
+            policy.get_or_insert_with(&after_failure);
+        }
         results.push((operation, result));
     }
     (results, interruption)
@@ -407,7 +416,7 @@ pub(super) fn commit_values(context: &Context, hook: &str, changes: &[ValuesChan
 pub(super) fn record(
     context: &Context,
     (package, component): (&LoadedPackage, &LinkedComponent),
-    input: &Arc<RunInput>,
+    (input, exchanges): (&Arc<RunInput>, Vec<Exchange>),
     outline: InputOutline,
     end: RunEnd,
     outcome: RunOutcome,
@@ -423,6 +432,7 @@ pub(super) fn record(
         }
     }
     let mut told = told(input, package.declaration(&input.hook), &said);
+    told.extend(told_of_responses(&exchanges, &said));
     told.extend(said.matches(&context.instance.redactor.secrets()));
     told.sort_unstable();
     told.dedup();
@@ -452,7 +462,7 @@ pub(super) fn record(
         Inputs { input: Arc::clone(input), package: Arc::clone(&package.package), component: component.path.clone() };
     context.services.metrics.ran(&record);
     let limits = context.services.sandbox.overrides().clone();
-    let (record, kept) = context.services.runs.add_with_limits(record, Some(inputs), limits);
+    let (record, kept) = context.services.runs.add_with(record, Some(inputs), Circumstances { limits, exchanges });
     if let Err(error) = kept {
         tracing::warn!(application = %context.instance.id, error = crate::report::chain(&error), "a run record is lost");
     }

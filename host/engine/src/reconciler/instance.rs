@@ -11,9 +11,11 @@ use barbless_domain::declaration::Hook;
 use barbless_domain::effect::Signal;
 use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Grant;
+use barbless_domain::external::http::HttpGrant;
+use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::pipeline::{DeletionStep, Intervals};
 use barbless_domain::queue::Time;
@@ -122,10 +124,23 @@ impl Grants {
     #[must_use]
     pub fn of(&self, package: &Package) -> Grant {
         match self {
-            Self::AsAsked => Grant::with(package.manifest.permissions.clone()),
+            Self::AsAsked => {
+                Grant { interfaces: Interface::ALL.into(), ..Grant::with(package.manifest.permissions.clone()) }
+            }
             Self::Fixed(grant) => grant.clone(),
             Self::Configured(trust) => trust.grant(&package.manifest.permissions),
         }
+    }
+
+    /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
+    pub(super) fn http(&self) -> HttpGrant {
+        if let Self::Configured(trust) = self { trust.http().clone() } else { HttpGrant::default() }
+    }
+
+    /// The limits that result from these flags and the grant.
+    #[must_use]
+    pub fn limits(&self, flags: LimitOverrides) -> LimitOverrides {
+        if let Self::Configured(trust) = self { trust.limits(&flags) } else { flags }
     }
 }
 

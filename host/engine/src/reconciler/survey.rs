@@ -1,4 +1,4 @@
-//! Finds the permissions that a package needs: loads it, dry-runs its lifecycle hooks and renders it.
+//! Finds the permissions that a package needs: loads it, dry-runs its lifecycle and synchronization hooks, and renders it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +45,15 @@ async fn exercise(context: &Arc<Context>, version: &str, settings: Value) -> Res
     if let Err(failure) = dry_run::snapshots(context).await {
         warn(context, &failure.message);
     }
-    run_hooks(context, &[Stage::OnStartup, Stage::BeforeAll, Stage::BeforeHelm]).await?;
+    run_hooks(context, &[Stage::OnStartup]).await?;
+    for hook in &context.instance.current()?.hooks {
+        let bindings = hook.declaration.kubernetes().filter(|it| it.execute_on_synchronization);
+        let names = Vec::from_iter(bindings.map(|it| it.name.clone()));
+        if !names.is_empty() {
+            run_hook(context, hook.name(), Trigger::Synchronization(names)).await?;
+        }
+    }
+    run_hooks(context, &[Stage::BeforeAll, Stage::BeforeHelm]).await?;
     Box::pin(release::planned(context, false, false)).await?;
     run_hooks(context, &[Stage::AfterHelm, Stage::AfterAll, Stage::BeforeDeleteHelm, Stage::AfterDeleteHelm]).await
 }
@@ -57,11 +65,15 @@ async fn run_hooks(context: &Arc<Context>, stages: &[Stage]) -> Result<(), Failu
             package.hooks.iter().filter_map(|it| Some((it.declaration.order_at(stage)?, it.name()))).collect();
         hooks.sort_unstable();
         for (_, hook) in hooks {
-            let run = Box::pin(dry_run::run(context, hook, Trigger::Lifecycle(stage), 1, &mut BTreeMap::new())).await?;
-            if let Some(failure) = run.failure {
-                warn(context, &format!("hook '{hook}' failed with {}", failure.reason));
-            }
+            run_hook(context, hook, Trigger::Lifecycle(stage)).await?;
         }
+    }
+    Ok(())
+}
+
+async fn run_hook(context: &Arc<Context>, hook: &str, trigger: Trigger) -> Result<(), Failure> {
+    if let Some(failure) = Box::pin(dry_run::run(context, hook, trigger, 1, &mut BTreeMap::new())).await?.failure {
+        warn(context, &format!("hook '{hook}' failed with {}", failure.reason));
     }
     Ok(())
 }

@@ -15,9 +15,11 @@ use barbless_domain::package::Problem;
 use barbless_domain::run::{self, RunInput, RunOutcome, ValuesChange};
 use barbless_domain::snapshot::Projected;
 use barbless_domain::values::{Patches, Values};
+use barbless_sandbox::{Recorded, Responder};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
+use super::external::Granted;
 use super::instance::LoadedPackage;
 use super::{Context, Instance, Services, bindings, hooks, package};
 use crate::report;
@@ -99,11 +101,25 @@ impl HookTestRunner {
     /// # Errors
     /// If no component has the hook.
     pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<HookTestResult, Failure> {
+        self.run_with(input, values, &Recorded::default()).await
+    }
+
+    /// The same, with a stand-in for the cluster and the network. The grant applies to the requests.
+    ///
+    /// # Errors
+    /// If no component has the hook.
+    pub async fn run_with(
+        &self,
+        input: &Arc<RunInput>,
+        values: &Values,
+        responder: &dyn Responder,
+    ) -> Result<HookTestResult, Failure> {
         let hook = &input.hook;
         let component = self.package.components.get(hook);
         let component =
             component.ok_or_else(|| Failure::new("InternalError", format!("no component has a hook '{hook}'")))?;
-        let outcome = component.prepared.run(input).await;
+        let responder = Granted { test_case: Some(responder), ..Granted::new(&self.context, &self.package) };
+        let (outcome, _) = component.prepared.run_with(input, &responder).await;
         let effects = outcome.effects(hook);
         let mut operations = Vec::new();
         let mut refused: Option<Failure> = None;

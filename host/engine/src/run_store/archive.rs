@@ -112,7 +112,23 @@ impl Archive {
     /// # Errors
     /// If the file cannot be read.
     pub fn limits(&self, record: &RunRecord) -> Result<LimitOverrides, RunsError> {
-        let name = self.reading(|read| disk::limits_name(read, &disk::key(&record.application, record.id)))?;
+        self.optional(record, disk::LIMITS)
+    }
+
+    /// The requests of a run, with their responses.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn exchanges(&self, record: &RunRecord) -> Result<Vec<barbless_domain::external::Exchange>, RunsError> {
+        self.optional(record, disk::EXCHANGES)
+    }
+
+    fn optional<T: Default + serde::de::DeserializeOwned>(
+        &self,
+        record: &RunRecord,
+        prefix: &str,
+    ) -> Result<T, RunsError> {
+        let name = self.reading(|read| disk::name_with(read, &disk::key(&record.application, record.id), prefix))?;
         Ok(name.map(|name| self.parsed(&name)).transpose()?.unwrap_or_default())
     }
 

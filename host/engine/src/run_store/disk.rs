@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write};
 use std::path::Path;
 
-use barbless_domain::limits::{GuestLimits, LimitOverrides, RECORD_INPUT_BYTES};
-use barbless_domain::run::{InputOutline, RunRecord, SnapshotOutline, SnapshotState};
+use barbless_domain::limits::{GuestLimits, RECORD_INPUT_BYTES};
+use barbless_domain::run::{InputOutline, RunRecord, SnapshotOutline, SnapshotState, Sum};
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
 use redb::{ConcurrencyMode, ReadTransaction, ReadableTable, Table, TableDefinition, TableError};
 use serde::Serialize;
 
-use super::{Inputs, RunsError, write_error};
+use super::{Circumstances, Inputs, RunsError, write_error};
 
 /// Name of the file.
 pub(super) const FILE: &str = "runs.redb";
@@ -26,7 +26,9 @@ const INPUTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("inputs");
 /// Key: what kind of document, and its digest. The value is the document, compressed.
 const DOCUMENTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("documents");
 /// Prefix of the name of a document with limits. A run with the default limits has none.
-const LIMITS: &str = "limits ";
+pub(super) const LIMITS: &str = "limits ";
+/// Prefix of the name of a document with requests and responses. A run without requests has none.
+pub(super) const EXCHANGES: &str = "exchanges ";
 /// Memory for pages of the file; the library takes 1 GiB unless told.
 const CACHE_BYTES: usize = 16 * 1024 * 1024;
 
@@ -77,7 +79,7 @@ pub(super) struct NewRecord {
     pub(super) outline: InputOutline,
     pub(super) component: String,
     pub(super) inputs: Option<Inputs>,
-    pub(super) limits: LimitOverrides,
+    pub(super) circumstances: Circumstances,
 }
 
 /// The file, as its one writer has it.
@@ -219,10 +221,14 @@ impl Uses {
         if let Some(component) = inputs.package.component(&inputs.component) {
             add(component_name(&new.component), &mut || pack(|into| into.write_all(component)).map(Some))?;
         }
-        if !new.limits.is_empty() {
-            let limits = serde_json::to_value(&new.limits).map_err(RunsError::Encode)?;
-            let name = format!("{LIMITS}{}", barbless_domain::values::digest(&limits));
-            add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, &limits)?)).map(Some))?;
+        let Circumstances { limits, exchanges } = &new.circumstances;
+        if !limits.is_empty() {
+            let name = format!("{LIMITS}{}", hex::encode(Sum::of(limits).digest));
+            add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, limits)?)).map(Some))?;
+        }
+        if !exchanges.is_empty() {
+            let name = format!("{EXCHANGES}{}", hex::encode(Sum::of(exchanges).digest));
+            add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, exchanges)?)).map(Some))?;
         }
         for (name, bytes) in packed {
             tables.documents.insert(name.as_str(), bytes.as_slice()).map_err(write_error)?;
@@ -288,10 +294,10 @@ pub(super) fn has_input(read: &ReadTransaction, key: &str) -> Result<bool, redb:
     }
 }
 
-/// The name of the document with the limits of a run.
-pub(super) fn limits_name(read: &ReadTransaction, key: &str) -> Result<Option<String>, redb::Error> {
+/// The name of the run's document that has this prefix.
+pub(super) fn name_with(read: &ReadTransaction, key: &str, prefix: &str) -> Result<Option<String>, redb::Error> {
     let Some(inputs) = table(read, INPUTS)? else { return Ok(None) };
-    Ok(inputs.get(key)?.and_then(|names| names_in(names.value()).into_iter().find(|it| it.starts_with(LIMITS))))
+    Ok(inputs.get(key)?.and_then(|names| names_in(names.value()).into_iter().find(|it| it.starts_with(prefix))))
 }
 
 /// A document, unpacked.

@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use barbless_domain::deckhouse::ignored::HookScan;
 use barbless_domain::event::Failure;
 use barbless_domain::package::{FILES_MAX, PackageSource};
-use barbless_engine::bundle::{self, DEPTH, FILE_BYTES, PACKAGE_BYTES};
+use barbless_engine::bundle::{self, DEPTH, PACKAGE_BYTES};
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use tar::EntryType;
@@ -110,7 +110,9 @@ impl Tree {
                 }
                 // Tools that disagree on which size counts see different archives.
                 _ if header.entry_size().map_err(broken)? != size => Some(("BadArchive", "has two sizes".to_owned())),
-                _ if size > FILE_BYTES => Some(("FileTooLarge", format!("is larger than {FILE_BYTES} bytes"))),
+                _ if size > bundle::file_limit(&path) => {
+                    Some(("FileTooLarge", format!("is larger than {} bytes", bundle::file_limit(&path))))
+                }
                 _ if size > self.bytes_left => {
                     Some(("BundleTooLarge", format!("takes the package past {PACKAGE_BYTES} bytes")))
                 }

@@ -253,7 +253,7 @@ fn unavailable(url: &Url, why: &str) -> Failure {
     let failure = Failure::new("RegistryUnavailable", format!("{}: {why}", shown(url)));
     Failure {
         retry_after_ms: Some(RETRY_MS),
-        ..failure.hint("check that the registry is up, and its address, scheme and CA")
+        ..failure.hint("check that the registry is up, and its address, scheme and CA; without TLS, barbless package needs --plain-http")
     }
 }
 

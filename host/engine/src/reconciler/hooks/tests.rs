@@ -57,7 +57,7 @@ async fn outcome(each: &[(&str, Duration)], stops: Option<(Duration, Cause)>) ->
     }
     let names: Vec<&str> = each.iter().map(|(name, _)| *name).collect();
     let slow = Slow { each, begun: AtomicUsize::new(0) };
-    let (results, why) = carry_out(operations(&names), &Until::from_now(&stop), &slow).await;
+    let (results, why) = carry_out(operations(&names), || AfterFailure::Stop, &Until::from_now(&stop), &slow).await;
     let not_begun = results.iter().filter(|(_, result)| *result == OperationResult::Skipped).count();
     let begun = slow.begun.load(Ordering::Relaxed);
     assert_eq!(begun + not_begun, results.len(), "what is skipped was never begun");
@@ -111,4 +111,18 @@ async fn what_was_all_done_is_not_interrupted_and_a_refusal_stands() {
     let each = [("refused", 2 * SECOND), ("b", SECOND)];
     let (results, why) = outcome(&each, Some((SECOND, Cause::RequirementsLost))).await;
     assert_eq!((results.join(", ").as_str(), why), ("refused Forbidden, b skipped", None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listed_hook_continues_after_a_failure_except_with_that_object_and_with_deletions() {
+    let source = barbless_domain::package::PackageSource::new().with("package.yaml", "continueAfterFailure: [copy-*]");
+    let mut all = operations(&["refused", "other", "refused", "deleted"]);
+    all[..3].iter_mut().for_each(|it| it.action = Action::MergePatch { patch: serde_json::json!({}) });
+    for (hook, second) in [("copy-secret", "done"), ("another", "skipped")] {
+        let (stop, cluster) = (Stop::default(), Slow { each: &[], begun: AtomicUsize::new(0) });
+        let (results, _) =
+            carry_out(all.clone(), || AfterFailure::of(&source, hook), &Until::from_now(&stop), &cluster).await;
+        let results = Vec::from_iter(results.iter().map(|(_, result)| result.to_string()));
+        assert_eq!(results, ["failed: [Forbidden] ", second, "skipped", "skipped"]);
+    }
 }

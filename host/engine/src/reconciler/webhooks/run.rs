@@ -53,14 +53,16 @@ impl Call<'_> {
         let usual = component.prepared.limits();
         let left = u64::try_from(deadline.duration_since(Instant::now()).as_millis()).unwrap_or(u64::MAX);
         let limits = GuestLimits { wall_ms: usual.wall_ms.min(left), log_bytes: WEBHOOK_LOG_BYTES, ..usual.clone() };
-        let mut outcome = component.prepared.with_limits(&limits).run(&input).await;
+        let responder = crate::reconciler::external::Granted::new(context, package);
+        let (mut outcome, exchanges) = component.prepared.with_limits(&limits).run_with(&input, &responder).await;
 
         let (end, logged) = (outcome.end.clone(), !outcome.log.is_empty());
         let mut reply = outcome.reply.take().filter(|_| end.is_ok());
         let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
-        let record = hooks::record(context, (package, component), &input, outline, end, outcome, Vec::new());
+        let record =
+            hooks::record(context, (package, component), (&input, exchanges), outline, end, outcome, Vec::new());
         if logged || reply.is_none() {
             context.notice(Notice::Ran(Arc::clone(&record)));
         }

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
 use barbless_domain::operation::Action;
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
@@ -134,6 +135,30 @@ pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) 
     }
     // As in a plan: a user is often called as its Secret is.
     search.found.retain(|text| !names.iter().any(|name| name.contains(text.as_str())));
+    search.found.into_iter().take(LEARNT_MAX).collect()
+}
+
+/// The secret texts that turn up in what the run said, of the objects that it read and the credentials that it sent.
+#[must_use]
+pub fn told_of_responses(exchanges: &[Exchange], said: &RunOutput) -> Vec<String> {
+    if exchanges.is_empty() {
+        return Vec::new();
+    }
+    let mut search = Search { said: &said.0, heads: Heads::of(&said.0), found: BTreeSet::new(), left: SEARCHES_MAX };
+    for exchange in exchanges {
+        for object in exchange.objects() {
+            places(object).iter().for_each(|place| place.read(object, &mut |text| search.offer(text)));
+        }
+        if let Request::Http(request) = &exchange.request {
+            let credentials = request.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+            credentials.filter_map(|(_, value)| value.rsplit(' ').next()).for_each(|token| search.offer(token));
+        }
+        if let Response::Http(response) = &exchange.response
+            && let Ok(document) = serde_json::from_slice::<Value>(&response.body)
+        {
+            Place::SecretNames.read(&document, &mut |text| search.offer(text));
+        }
+    }
     search.found.into_iter().take(LEARNT_MAX).collect()
 }
 
