@@ -71,6 +71,8 @@ mod status;
 mod store;
 mod user;
 
+pub use selector::select;
+
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 pub use controllers::{Kubelet, Pace, Step, Surroundings, Written};
@@ -321,6 +323,12 @@ impl DevCluster {
     /// without TLS. A Service object is not needed.
     pub fn register_service(&self, namespace: &str, name: &str, router: axum::Router) {
         self.shared.services.register(namespace, name, router);
+    }
+
+    /// Skips, with a warning, the admission webhooks of any other Service that exists. Its Pods are simulated, so the call
+    /// would always fail.
+    pub fn skip_simulated_webhooks(&self) {
+        self.shared.services.skips_simulated.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Takes such a Service away again.

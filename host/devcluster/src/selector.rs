@@ -4,6 +4,16 @@ use serde_json::Value;
 
 use crate::{json, status::ApiError};
 
+/// The objects that match a label and a field selector.
+///
+/// # Errors
+/// A message, if a selector is not valid.
+pub fn select(mut objects: Vec<Value>, labels: &str, fields: &str) -> Result<Vec<Value>, String> {
+    let selector = Selector::parse(labels, fields, |_| true, str::to_owned).map_err(|error| error.message)?;
+    objects.retain(|object| selector.matches(object));
+    Ok(objects)
+}
+
 /// What a list or watch asks for.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Selector {

@@ -1,5 +1,6 @@
 //! Calling a webhook: over HTTPS, or in the process when its Service is registered here.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{Router, body::Body};
@@ -19,7 +20,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
     server::ParsedCertificate,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tower::ServiceExt;
@@ -36,6 +37,8 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     known: RwLock<BTreeMap<(String, String), Router>>,
+    /// Admission webhooks of other Services allow everything.
+    pub(crate) skips_simulated: AtomicBool,
 }
 
 impl Services {
@@ -89,6 +92,15 @@ impl Services {
                 }
                 None if registry.store.get("/services", namespace, name).is_none() => {
                     Err(post(format!("service {name:?} not found")))
+                }
+                None if self.skips_simulated.load(Ordering::Relaxed) && document["kind"] == "AdmissionReview" => {
+                    tracing::warn!(
+                        "the webhook of Service {namespace}/{name} is skipped, because its Pods are simulated"
+                    );
+                    let response = json!({"uid": document["request"]["uid"], "allowed": true});
+                    let review =
+                        json!({"apiVersion": document["apiVersion"], "kind": document["kind"], "response": response});
+                    Ok((StatusCode::OK, review.to_string().into()))
                 }
                 None => Err(post(format!("no endpoints available for service {name:?}"))),
             }

@@ -195,6 +195,8 @@ async fn services_that_are_not_there_and_slow_ones_fail_the_request() {
     hooked.wire.json("POST", "/api/v1/namespaces/default/services", &[], service).await;
     let (_, status) = hooked.make("x", "").await;
     assert_eq!(status["message"], format!("{failed} {address}: no endpoints available for service \"hooks\""));
+    hooked.wire.cluster.skip_simulated_webhooks();
+    assert_eq!(hooked.make("y", "").await.0, 201);
     let closed = json!({"url": "https://127.0.0.1:1/x"});
     hooked.configure("ValidatingWebhook", vec![with(hook("h", ""), "clientConfig", closed)]).await;
     let (_, status) = hooked.make("x", "").await;
