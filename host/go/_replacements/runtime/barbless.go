@@ -1,0 +1,118 @@
+package runtime
+
+import (
+	"internal/abi"
+	"internal/stringslite"
+	"unsafe"
+)
+
+// Set by the linker.
+var (
+	// The packages that are initialised at each call, with a comma before and after each.
+	barblessDeferred string
+	// The import path of the author's module with a final slash, and the folder that stands for it in locations.
+	barblessModule, barblessPrefix string
+)
+
+var (
+	barblessTasks []*initTask
+	// Memory that the host has written to. An instance serves one call, so it is never freed.
+	barblessAllocations []unsafe.Pointer
+)
+
+// doInit initialises the dependencies. That happens once, at build time, so the author's packages are kept for later.
+func doInit(tasks []*initTask) {
+	for _, task := range tasks {
+		first := *(*uintptr)(add(unsafe.Pointer(task), 8))
+		if barblessIsDeferred(funcpkgpath(findfunc(first))) {
+			barblessTasks = append(barblessTasks, task)
+		} else {
+			doInit1(task)
+		}
+	}
+}
+
+func barblessIsDeferred(pkg string) bool {
+	return pkg != "runtime" && stringslite.Index(barblessDeferred, ","+pkg+",") >= 0
+}
+
+// BarblessMain runs the program as a new process would: new random state, the author's initialisers, and main.
+func BarblessMain() {
+	barblessStart()
+	globalRand.init = false
+	randinit()
+	mrandinit(getg().m)
+	for _, task := range barblessTasks {
+		doInit1(task)
+	}
+	main := main_main
+	main()
+	barblessFlush()
+}
+
+// BarblessAllocate returns memory for the host. No collection starts here, because it could run a goroutine that calls
+// the host, which the component model forbids during an allocation.
+func BarblessAllocate(size uint32) unsafe.Pointer {
+	mp := acquirem()
+	memory := mallocgc(uintptr(size|7)+1, nil, false)
+	barblessAllocations = append(barblessAllocations, memory)
+	releasem(mp)
+	return memory
+}
+
+// BarblessStaticSize returns the bytes of memory below the heap.
+func BarblessStaticSize() int64 { return int64(firstmoduledata.end) }
+
+// BarblessOwnFile returns the path of a source file within the author's module.
+func BarblessOwnFile(file string) (string, bool) { return stringslite.CutPrefix(file, barblessModule) }
+
+// preprintpanics runs for a panic that nothing has recovered, in any goroutine.
+func preprintpanics(p *_panic) {
+	switch value := p.arg.(type) {
+	case error:
+		p.arg = value.Error()
+	case stringer:
+		p.arg = value.String()
+	}
+	message, ok := p.arg.(string)
+	if !ok {
+		message = "panic with a value of type " + toRType(abi.TypeOf(p.arg)).string()
+	}
+	BarblessFail(message)
+}
+
+// BarblessFail ends the call with a message and the innermost location in the author's code.
+func BarblessFail(message string) {
+	counters := make([]uintptr, 128)
+	frames := CallersFrames(counters[:Callers(2, counters)])
+	location := ""
+	for more := true; more; {
+		var frame Frame
+		frame, more = frames.Next()
+		var digits [20]byte
+		line := ":" + string(barblessDecimal(digits[:], frame.Line))
+		if file, own := BarblessOwnFile(frame.File); own {
+			location = barblessPrefix + "/" + file + line
+			break
+		}
+		// Without a frame of the author, the innermost one of a dependency.
+		if slash := stringslite.IndexByte(frame.File, '/'); location == "" && slash > 0 && stringslite.IndexByte(frame.File[:slash], '.') > 0 {
+			location = frame.File + line
+		}
+	}
+	barblessFlush()
+	barblessReportPanic(message, location)
+	abort()
+}
+
+func barblessDecimal(buffer []byte, number int) []byte {
+	at := len(buffer)
+	for ; number > 0; number /= 10 {
+		at--
+		buffer[at] = byte('0' + number%10)
+	}
+	return buffer[at:]
+}
+
+//go:wasmimport barbless:hooks/log@0.1.1 report-panic
+func barblessReportPanic(message, location string)

@@ -1,0 +1,3 @@
+module barbless/adapt
+
+go 1.24
