@@ -1,8 +1,7 @@
-//! Builds the hooks of a package: each crate in `hooks/` becomes a component `hooks/<crate>.wasm`.
+//! Builds the hooks of a package into components in `hooks/`: Rust crates here, and other languages in `program`.
 //!
-//! Cargo makes a core module, `wit-component` makes a component of it, and the result is put in place by a rename, so
-//! that nobody ever reads half a file. What compiles for wasm differs between machines, so several toolchains are tried,
-//! and the error says what was tried and what to install.
+//! A result is put in place by a rename, so that nobody reads half a file. What compiles Rust for wasm differs between
+//! machines, so several toolchains are tried, and the error says what was tried and what to install.
 //!
 //! This module reads no environment: the caller hands it the search path and the target folder.
 
@@ -16,13 +15,15 @@ mod cargo;
 mod component;
 mod error;
 mod manifest;
+mod program;
 mod sources;
 mod target;
 #[cfg(test)]
 mod tests;
 mod toolchain;
 
-pub use error::{BuildError, Tried};
+pub use error::{BuildError, ProgramProblem, Tried};
+pub(crate) use program::{programs, typescript};
 use sources::Sources;
 use target::Target;
 pub use toolchain::Toolchain;
@@ -63,17 +64,24 @@ pub struct Built {
     pub skipped: bool,
 }
 
-/// Whether a package has crates to build.
+/// Whether a package has hooks to build.
 pub fn has_sources(package: &Path) -> bool {
-    crates_in(&package.join("hooks")).is_ok_and(|crates| !crates.is_empty())
+    crates_in(&package.join("hooks")).is_ok_and(|crates| !crates.is_empty()) || !programs(package).is_empty()
 }
 
-/// Builds every crate in the `hooks/` folder of a package, in the order of their folders. A package without that folder
-/// has nothing to build.
+/// Builds the hooks of a package: the Rust crates in the order of their folders, then the other languages.
 ///
 /// # Errors
-/// The first that a crate meets; components of crates before it stay built.
+/// The first error; the components before it stay built.
 pub fn build_package(package: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
+    let mut built = build_rust(package, options)?;
+    for program in programs(package) {
+        built.push(program.build(options)?);
+    }
+    Ok(built)
+}
+
+pub(crate) fn build_rust(package: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
     let hooks = package.join("hooks");
     if package.is_dir() && !hooks.exists() {
         return Ok(Vec::new());
@@ -146,7 +154,7 @@ fn crates_in(dir: &Path) -> Result<Vec<PathBuf>, BuildError> {
     let mut crates = Vec::new();
     for entry in fs::read_dir(dir).map_err(read)? {
         let path = entry.map_err(read)?.path();
-        if path.join("Cargo.toml").is_file() {
+        if path.join("Cargo.toml").is_file() && !path.join(program::BUILD_FILE).is_file() {
             crates.push(path);
         }
     }

@@ -8,6 +8,7 @@ use barbless_domain::queue::Time;
 use barbless_engine::flags::duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+pub mod authoring;
 mod debug;
 mod health;
 mod history;
@@ -49,8 +50,12 @@ pub enum Command {
     Dev(Dev),
     /// Run the operator, which reconciles the Applications of a cluster until it is interrupted.
     Operator(Box<Operator>),
-    /// Build the hooks of a package: each crate in `hooks/` becomes a component `hooks/<name>.wasm`.
+    /// Create a package with a hook, a template and a test.
+    New(authoring::New),
+    /// Build the Rust, Go, Python and TypeScript hooks of a package into components in `hooks/`.
     Build(Build),
+    /// Check the manifest, schemas, hooks, templates and permissions of a package.
+    Lint(authoring::Lint),
     /// Build, publish and download bundles: packages as OCI images.
     #[command(subcommand)]
     Package(package::Command),
@@ -132,7 +137,7 @@ pub struct Dev {
     /// Settings of the application (YAML or JSON file). Default: those in `dev.yaml`.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
-    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
     /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
@@ -342,7 +347,7 @@ pub struct Plan {
     /// `dev.yaml` for a development cluster.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
-    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
     /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,

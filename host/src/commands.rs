@@ -15,6 +15,8 @@ pub(crate) mod dev;
 mod devcluster;
 mod health;
 mod inspect;
+mod lint;
+mod new;
 pub(crate) mod operator;
 mod package;
 mod permissions;
@@ -35,6 +37,8 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
         Command::Operator(args) => runtime()?.block_on(operator::command(&args)),
         Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
+        Command::New(args) => new::command(&args),
+        Command::Lint(args) => runtime()?.block_on(lint::command(args)),
         Command::Build(args) => build::command(&args),
         Command::Package(command) => runtime()?.block_on(package::run(&command)),
         Command::Render(args) => render::command(&args),

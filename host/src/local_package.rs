@@ -1,11 +1,11 @@
 //! A package in a local folder, as `dev`, `plan`, `render`, `test` and `permissions` load it.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use barbless_cluster::Cluster;
-use barbless_domain::grant::{Grant, Interface, Permission};
+use barbless_domain::configuration::Trust;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
 use barbless_engine::reconciler::instance::Grants;
 use barbless_engine::reconciler::permissions::{AutoGrant, Purpose};
@@ -56,12 +56,41 @@ pub(crate) struct Change {
     pub(crate) objects: Vec<Value>,
 }
 
+/// Brings the components up to date. Go and Python hooks that `barbless build` has never built stay as they are: ignored,
+/// with a warning. Many modules can be rendered without them. A package with test cases was written for its hooks.
 pub(crate) fn build_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
+    let is_cases = |path: &Path| {
+        let is_yaml = path.extension().is_some_and(|it| it == "yaml" || it == "yml");
+        is_yaml && files::read_document(path).is_ok_and(|it| it.get("cases").is_some())
+    };
+    build_with(
+        package,
+        ui,
+        package.join("tests").read_dir().into_iter().flatten().flatten().any(|it| is_cases(&it.path())),
+    )
+}
+
+/// The same for commands that test or publish hooks: they also try those that were never built.
+pub(crate) fn build_all_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
+    build_with(package, ui, true)
+}
+
+fn build_with(package: &Path, ui: &Ui, tries_new: bool) -> Result<(), Report> {
     if !build::has_sources(package) {
         return Ok(());
     }
     ui.heading("building hooks");
-    for built in build::build_package(package, &build_options()).map_err(|error| build_report(&error))? {
+    let (options, failed) = (build_options(), |error| build_report(&error));
+    let mut all = build::build_rust(package, &options).map_err(failed)?;
+    for program in build::programs(package) {
+        if !program.is_optional() {
+            all.push(program.build(&options).map_err(failed)?);
+        } else if tries_new {
+            let warn = |error: &build::BuildError| tracing::warn!("{error}; run `barbless build` for details");
+            all.extend(program.build(&options).inspect_err(warn).ok());
+        }
+    }
+    for built in all {
         let how = if built.skipped { "up to date".to_owned() } else { format!("{:.1} s", built.seconds) };
         ui.heading(&format!("├─ {} ({} bytes, {how})", built.component.display(), built.bytes));
     }
@@ -195,34 +224,21 @@ pub(crate) async fn make_objects(cluster: &Cluster, id: &ApplicationId, objects:
     Ok(())
 }
 
-/// The grant file: `permissions` and optionally `interfaces`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct GrantFile {
-    permissions: Vec<Permission>,
-    #[serde(default)]
-    interfaces: Option<BTreeSet<Interface>>,
-}
-
 pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
     let Some(path) = path else { return Ok(Grants::AsAsked) };
-    let document = files::read_argument(path)?;
-    let file: GrantFile = serde_json::from_value(document).map_err(|error| {
-        Report::new("BadGrants", error.to_string())
-            .at(path.display().to_string())
-            .hint("a grant has permissions (as in package.yaml) and optionally interfaces")
-    })?;
-    let mut grant = Grant::with(file.permissions);
-    if let Some(interfaces) = &file.interfaces {
-        grant.set_interfaces(interfaces);
-    }
-    Ok(Grants::Fixed(grant))
+    // It reports a missing or malformed file as wrong usage.
+    files::read_argument(path)?;
+    let trust = Document::parse(&path.display().to_string(), &files::read_text(path)?).and_then(|it| Trust::parse(&it));
+    trust.map(Grants::Configured).map_err(|problems| {
+        let Report { message, hint, .. } = report::failure_of(&problems).into();
+        Report { hint, ..Report::new("BadGrants", message) }
+    })
 }
 
 /// Of the modules, as that operator names it.
 pub(super) const MODULES_NAMESPACE: &str = "barbless-system-modules";
 
 /// How commands other than `build` build hooks.
-pub(crate) fn build_options() -> build::Options {
+fn build_options() -> build::Options {
     build::Options { target_dir: std::env::var_os("BARBLESS_GUEST_TARGET_DIR").map(Into::into), ..Default::default() }
 }

@@ -28,9 +28,14 @@ pub(crate) fn yaml(document: &impl serde::Serialize) -> Result<String, Report> {
 pub(crate) fn print(text: &str) -> Result<(), Report> {
     use std::io::Write as _;
     let mut out = std::io::stdout().lock();
-    out.write_all(text.as_bytes())
-        .and_then(|()| out.flush())
-        .map_err(|error| Report::new("OutputClosed", format!("writing to standard output: {error}")))
+    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| {
+        // A reader such as `head` has had enough. Without a message, nothing is printed.
+        let is_closed = error.kind() == std::io::ErrorKind::BrokenPipe;
+        Report::new(
+            "OutputClosed",
+            if is_closed { String::new() } else { format!("writing to standard output: {error}") },
+        )
+    })
 }
 
 /// One line for people, on standard error.

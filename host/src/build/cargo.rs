@@ -125,7 +125,7 @@ impl Run<'_> {
 }
 
 /// Waits for the end; `None` if the time was over and the child was killed.
-fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Option<ExitStatus>> {
+pub(super) fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Option<ExitStatus>> {
     let begun = Instant::now();
     loop {
         if let Some(status) = child.try_wait()? {
@@ -174,7 +174,7 @@ pub(super) struct Excerpt {
 }
 
 impl Excerpt {
-    fn read(mut source: impl Read) -> String {
+    pub(super) fn read(mut source: impl Read) -> String {
         let mut excerpt = Self::default();
         let mut buffer = [0; 8 << 10];
         while let Ok(count @ 1..) = source.read(&mut buffer) {

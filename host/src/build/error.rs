@@ -91,6 +91,33 @@ pub enum BuildError {
         /// Why.
         source: io::Error,
     },
+    /// Hooks in another language than Rust cannot be built.
+    #[error("{name}: {problem}")]
+    Program {
+        /// Their folder.
+        name: String,
+        /// What kind of failure it is.
+        problem: ProgramProblem,
+        /// The details, in several lines.
+        output: String,
+    },
+}
+
+/// Why hooks in another language than Rust cannot be built.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum ProgramProblem {
+    /// A tool is missing; holds what to install.
+    #[error("a build tool is not installed")]
+    ToolMissing(&'static str),
+    /// The tool failed.
+    #[error("the hooks do not compile")]
+    Failed,
+    /// The tool took too long.
+    #[error("the build took too long and was stopped")]
+    TimedOut,
+    /// The hooks use something that the sandbox lacks.
+    #[error("the hooks cannot run in the sandbox")]
+    Unsupported,
 }
 
 impl BuildError {
@@ -99,10 +126,13 @@ impl BuildError {
         match self {
             Self::Read { .. } => "BuildInputUnreadable",
             Self::NoPackageName { .. } => "HookManifestInvalid",
-            Self::NoToolchain { .. } => "GuestToolchainMissing",
+            Self::NoToolchain { .. } | Self::Program { problem: ProgramProblem::ToolMissing(_), .. } => {
+                "GuestToolchainMissing"
+            }
             Self::Spawn { .. } => "GuestToolchainBroken",
-            Self::Compile { .. } => "HookDoesNotCompile",
-            Self::TimedOut { .. } => "HookBuildTimedOut",
+            Self::Compile { .. } | Self::Program { problem: ProgramProblem::Failed, .. } => "HookDoesNotCompile",
+            Self::Program { problem: ProgramProblem::Unsupported, .. } => "HookUnsupported",
+            Self::TimedOut { .. } | Self::Program { problem: ProgramProblem::TimedOut, .. } => "HookBuildTimedOut",
             Self::NoModule { .. } => "HookModuleMissing",
             Self::TooLarge { .. } => "ComponentTooLarge",
             Self::Encode { .. } => "ComponentEncodingFailed",
@@ -117,7 +147,10 @@ impl BuildError {
             Self::NoToolchain { .. } => INSTALL,
             Self::NoModule { .. } => "add `[lib] crate-type = [\"cdylib\", \"rlib\"]` to its Cargo.toml",
             Self::NoHooks { .. } => "write `barbless_sdk::component!();` once at the top level of the crate",
-            Self::TooLarge { .. } => "set `opt-level = \"s\"`, `lto = true` and `strip = true` in `[profile.release]`",
+            Self::TooLarge { .. } => {
+                "remove large dependencies or split the hooks; for Rust, set `opt-level = \"s\"`, `lto = true` and \
+                 `strip = true` in `[profile.release]`"
+            }
             Self::Encode { .. } => {
                 "the module may import only the interfaces of the contract: no other crate may call into the \
                  environment"
@@ -125,7 +158,8 @@ impl BuildError {
             Self::TimedOut { .. } => "build it once manually, or allow more time",
             Self::NoPackageName { .. } => "each folder in hooks/ with a Cargo.toml is built: give it `[package] name`",
             Self::Compile { .. } => "start with the first compiler error",
-            Self::Spawn { .. } | Self::Read { .. } | Self::Write { .. } => return None,
+            Self::Program { problem: ProgramProblem::ToolMissing(install), .. } => install,
+            Self::Spawn { .. } | Self::Read { .. } | Self::Write { .. } | Self::Program { .. } => return None,
         };
         Some(hint.to_owned())
     }
@@ -138,6 +172,7 @@ impl BuildError {
                 Some(lines.join("\n"))
             }
             Self::Compile { output, .. } | Self::TimedOut { output, .. } => Some(output.clone()),
+            Self::Program { output, .. } => Some(output.clone()),
             Self::Encode { detail, .. } => Some(detail.clone()),
             _ => None,
         }

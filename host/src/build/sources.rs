@@ -83,7 +83,7 @@ impl Sources {
     }
 }
 
-fn digest_of(dir: &Path, files: &BTreeSet<PathBuf>) -> String {
+pub(super) fn digest_of(dir: &Path, files: &BTreeSet<PathBuf>) -> String {
     let line = |file: &PathBuf| {
         let bytes = Some(dir.join(file)).filter(|path| path.is_file()).and_then(|path| fs::read(path).ok());
         format!("{} {}\n", file.display(), bytes.map(|bytes| digest(&bytes)).unwrap_or_default())
@@ -105,11 +105,11 @@ fn list(dir: &Path, folder: &Path, files: &mut BTreeSet<PathBuf>) {
     }
 }
 
-fn canonical(path: &Path) -> PathBuf {
+pub(super) fn canonical(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
-fn relative(path: &Path, base: &Path) -> PathBuf {
+pub(super) fn relative(path: &Path, base: &Path) -> PathBuf {
     let below =
         |(up, ancestor): (usize, &Path)| Some(Path::new(&"../".repeat(up)).join(path.strip_prefix(ancestor).ok()?));
     base.ancestors().enumerate().find_map(below).unwrap_or_else(|| path.to_owned())

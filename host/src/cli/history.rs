@@ -149,7 +149,7 @@ pub struct Test {
     /// Update the expectations of the cases to match the actual results.
     #[arg(long)]
     pub update: bool,
-    /// Grant only this (YAML file: `permissions`, optionally `interfaces`) instead of everything that the package
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
     /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,

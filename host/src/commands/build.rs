@@ -7,6 +7,10 @@ use crate::output::print;
 use crate::{build, local_package};
 
 pub(super) fn command(args: &crate::cli::Build) -> Result<Exit, Report> {
+    if args.package.is_file() {
+        let report = Report::new("PackageNotFound", "this is a file").at(args.package.display().to_string());
+        return Err(report.hint("pass the folder of the package"));
+    }
     let options =
         build::Options { force: args.force, target_dir: args.target_dir.clone(), ..build::Options::default() };
     let folders = match !args.crates && platform::is_platform(&args.package) {
@@ -23,7 +27,7 @@ pub(super) fn command(args: &crate::cli::Build) -> Result<Exit, Report> {
         print(&format!("{}\t{} bytes\t{}\t{how}\n", one.component.display(), one.bytes, one.digest))?;
     }
     if built.is_empty() {
-        tracing::warn!(folder = %args.package.display(), "there is nothing to build: no hooks/*/Cargo.toml");
+        tracing::warn!(folder = %args.package.display(), "there is nothing to build: hooks/ has no Rust crate, Go module on module-sdk, Python script or TypeScript project");
     }
     Ok(Exit::Ok)
 }

@@ -21,6 +21,7 @@ use barbless_engine::bundle::Folder;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::{Notice, Notices};
+use barbless_engine::reconciler::instance::Grants;
 use barbless_engine::reconciler::{self, Handle, Instance, Services};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
@@ -43,6 +44,7 @@ use leftovers::{everything, leftovers, stateful_sets};
 mod leftovers;
 mod observe;
 pub(crate) mod platform;
+mod reload;
 
 /// How long the last status of the application may take to be written.
 const LAST_WORD: Duration = Duration::from_secs(2);
@@ -83,7 +85,7 @@ struct Session {
     timeout: Duration,
     /// The last run of earlier sessions with the same folder; 0 if there was none.
     earlier: u64,
-    _observer: AbortOnDropHandle<()>,
+    observer: AbortOnDropHandle<()>,
     /// Without a sender the facts of the platform would count as gone.
     _platform: watch::Sender<Platform>,
 }
@@ -125,7 +127,9 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     ui.heading(&format!("{id}: package {} {}", manifest.name, manifest.version));
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
+    let mut watcher = reload::Watcher::new(args);
     build_hooks(&args.package, &ui)?;
+    watcher.accept_components();
 
     let cluster = Cluster::new(local_cluster::client_of(&devcluster));
     prepare_cluster(&cluster, &id, &script).await?;
@@ -160,7 +164,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         ui.finish();
         summarise(args, &session, &result, begun)
     } else {
-        let result = stay(&mut session, &mut ui).await;
+        let result = stay(args, &mut session, &mut ui, watcher).await;
         ui.finish();
         result
     };
@@ -176,6 +180,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
 /// Starts the Kubernetes API.
 async fn serve(args: &Dev, kubeconfig: Option<&Path>) -> Result<(DevCluster, Server), Report> {
     let devcluster = local_cluster::start(args.data_dir.as_deref(), true).await?;
+    devcluster.skip_simulated_webhooks();
     let server = devcluster
         .serve(args.listen)
         .await
@@ -204,7 +209,7 @@ async fn start(
 ) -> Result<Session, Report> {
     let grants = grants(args.grants.as_deref())?;
     let cache = args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
-    let sandbox = setup::sandbox(cache)?.with_overrides(args.limits.overrides());
+    let sandbox = setup::sandbox(cache)?.with_overrides(grants.limits(args.limits.overrides()));
     let runs = match &args.data_dir {
         Some(dir) => RunLog::open(dir).map_err(|error| Report::of("DataDirUnusable", &error))?,
         None => RunLog::in_memory(),
@@ -234,11 +239,7 @@ async fn start(
         owner,
         platform: facts,
     });
-    let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
-    instance.auto_grant = auto_grant(&args.package, &instance.grants);
-    instance.approval.policy = reconciler::approval::Policy::Warn;
-    let handle = reconciler::start(Arc::clone(&services), instance);
-    let observer = tokio::spawn(observe::observe(cluster.clone(), id.clone(), manifest.name.clone(), handle.clone()));
+    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants);
     cluster
         .create_application(&id, &manifest.name, &manifest.version.to_string(), &Value::Object(script.settings.clone()))
         .await?;
@@ -251,9 +252,25 @@ async fn start(
         notices: shown,
         timeout: args.timeout,
         earlier,
-        _observer: AbortOnDropHandle::new(observer),
+        observer,
         _platform: platform,
     })
+}
+
+/// Starts the application's reconciler, and the task that passes its spec to it.
+fn reconcile(
+    args: &Dev,
+    services: &Arc<Services>,
+    id: &ApplicationId,
+    manifest: &Manifest,
+    grants: Grants,
+) -> (Handle, AbortOnDropHandle<()>) {
+    let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
+    instance.auto_grant = auto_grant(&args.package, &instance.grants);
+    instance.approval.policy = reconciler::approval::Policy::Warn;
+    let handle = reconciler::start(Arc::clone(services), instance);
+    let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());
+    (handle, AbortOnDropHandle::new(tokio::spawn(observer)))
 }
 
 /// Notices of the one application, in a channel that says when it is behind.
@@ -378,15 +395,21 @@ fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Su
 }
 
 /// Shows what happens until the user has enough.
-async fn stay(session: &mut Session, ui: &mut Ui) -> Result<Exit, Report> {
-    let handle = session.handle.clone();
-    let gone = handle.wait_for(App::is_finished);
-    let mut gone = std::pin::pin!(gone);
+async fn stay(args: &Dev, session: &mut Session, ui: &mut Ui, mut watcher: reload::Watcher) -> Result<Exit, Report> {
+    let mut stopped = std::pin::pin!(interrupted());
     loop {
+        let handle = session.handle.clone();
         tokio::select! {
             Some(notice) = session.notices.recv() => ui.notice(&notice),
-            _ = &mut gone => return Ok(Exit::Ok),
-            () = interrupted() => return Ok(Exit::Ok),
+            _ = handle.wait_for(App::is_finished) => return Ok(Exit::Ok),
+            () = &mut stopped => return Ok(Exit::Ok),
+            () = watcher.changed() => {
+                ui.heading("reloading");
+                if let Err(report) = Box::pin(reload::reload(args, session, &mut watcher)).await {
+                    ui.heading(&format!("{report}
+        the previous version keeps running"));
+                }
+            }
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Interface;
-use barbless_domain::hook::{Binding, HookDeclaration};
+use barbless_domain::hook::{Binding, HookDeclaration, LabelOperator, LabelSelector};
 use barbless_domain::limits::{GuestLimits, LimitOverrides};
 use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::jq::Filters;
@@ -19,7 +19,7 @@ use crate::cli::Inspect;
 use crate::output;
 
 /// Bytes of a component that is looked at.
-const BYTES: u64 = 64 * 1024 * 1024;
+const BYTES: u64 = barbless_domain::limits::COMPONENT_BYTES;
 
 /// What a component is.
 #[derive(Debug, Serialize)]
@@ -191,6 +191,18 @@ fn hooks(hooks: &[HookDeclaration]) -> comfy_table::Table {
     table
 }
 
+/// In the syntax of kubectl.
+fn selector_text(selector: &LabelSelector) -> String {
+    let labels = selector.match_labels.iter().map(|(key, value)| format!("{key}={value}"));
+    let expressions = selector.match_expressions.iter().map(|it| match it.operator {
+        LabelOperator::In => format!("{} in ({})", it.key, it.values.join(",")),
+        LabelOperator::NotIn => format!("{} notin ({})", it.key, it.values.join(",")),
+        LabelOperator::Exists => it.key.clone(),
+        LabelOperator::DoesNotExist => format!("!{}", it.key),
+    });
+    Vec::from_iter(labels.chain(expressions)).join(",")
+}
+
 fn describe(binding: &Binding) -> (String, String) {
     match binding {
         Binding::Lifecycle { stage, order } => (stage.as_str().to_owned(), format!("order {order}")),
@@ -204,10 +216,10 @@ fn describe(binding: &Binding) -> (String, String) {
                 what.push_str(&format!(", namespaces {}", kubernetes.namespace_names.join(", ")));
             }
             if let Some(selector) = &kubernetes.namespace_labels {
-                what.push_str(&format!(", namespace labels {}", serde_json::to_value(selector).unwrap_or(Value::Null)));
+                what.push_str(&format!(", namespace labels {}", selector_text(selector)));
             }
             if let Some(selector) = &kubernetes.label_selector {
-                what.push_str(&format!(", labels {}", serde_json::to_value(selector).unwrap_or(Value::Null)));
+                what.push_str(&format!(", labels {}", selector_text(selector)));
             }
             ("kubernetes".to_owned(), what)
         }

@@ -18,7 +18,7 @@ use barbless_operator::catalog::scan;
 use barbless_template::{Files, Input, check_values};
 
 use crate::cli::package::{Command, Login, Pull, Push};
-use crate::{build, output};
+use crate::output;
 
 /// Runs the command.
 pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
@@ -58,7 +58,9 @@ async fn publish(args: &Push) -> Result<(), Report> {
         tell(&format!("{}/", registry.access.address()), &bundle)
     };
     let Some(layout) = Layout::at(&args.source) else {
-        return send(built(&args.source, args.include_sensitive_files).await?).await;
+        let bundle = built(&args.source, args.include_sensitive_files).await?;
+        super::lint::tell_findings(&args.source).await;
+        return send(bundle).await;
     };
     let mut bundles = layout.bundles()?;
     if bundles.is_empty() {
@@ -107,10 +109,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
 
 /// The bundle of a folder, with hooks that are up to date.
 async fn built(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
-    if build::has_sources(folder) {
-        build::build_package(folder, &crate::local_package::build_options())
-            .map_err(|error| crate::local_package::build_report(&error))?;
-    }
+    crate::local_package::build_all_hooks(folder, &crate::ui::Ui::new(true))?;
     let source = match bundle::chart::is_chart(folder) {
         true => bundle::chart::read(folder)?,
         false => bundle::without_ignored(&bundle::read(folder)?)?,

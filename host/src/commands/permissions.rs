@@ -30,11 +30,10 @@ const NAMESPACE: &str = "release-namespace";
 pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     let manifest = local_package::manifest(&args.package)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let config = Config { controllers: false, ..Config::default() };
-    let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
-    let missing = Box::pin(missing(args, &manifest, Cluster::new(local_cluster::client_of(&devcluster)))).await;
-    devcluster.stop().await;
-    let missing = missing?;
+    let (missing, warnings) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
     let all = [manifest.permissions.as_slice(), &missing].concat();
     output::print(&manifest::block(&all))?;
     if needs::as_requested(&all, manifest.package_type == PackageType::Module) != all {
@@ -48,8 +47,18 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     Ok(Exit::Ok)
 }
 
-/// What the package needs beyond the permissions that it declares.
-async fn missing(args: &Permissions, manifest: &Manifest, cluster: Cluster) -> Result<Vec<Permission>, Report> {
+type Needs = (Vec<Permission>, BTreeSet<String>);
+
+/// What the package needs beyond a grant, and the warnings of loading and rendering it.
+pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants: &Grants) -> Result<Needs, Report> {
+    let config = Config { controllers: false, ..Config::default() };
+    let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
+    let needs = Box::pin(missing(args, manifest, grants, Cluster::new(local_cluster::client_of(&devcluster)))).await;
+    devcluster.stop().await;
+    needs
+}
+
+async fn missing(args: &Permissions, manifest: &Manifest, grants: &Grants, cluster: Cluster) -> Result<Needs, Report> {
     let script = local_package::script(&args.package, args.settings.as_deref())?;
     let default_namespace = (manifest.package_type == PackageType::Application).then_some(NAMESPACE);
     let id =
@@ -63,7 +72,7 @@ async fn missing(args: &Permissions, manifest: &Manifest, cluster: Cluster) -> R
     let (mut missing, mut warnings) = (Vec::new(), BTreeSet::new());
     for settings in script.all_settings() {
         for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
-            let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), Grants::AsAsked);
+            let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             instance.auto_grant = Some(AutoGrant::new(purpose));
             let version = manifest.version.to_string();
             let (granted, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
@@ -85,8 +94,5 @@ async fn missing(args: &Permissions, manifest: &Manifest, cluster: Cluster) -> R
             Err(_) => break,
         }
     }
-    for warning in warnings {
-        tracing::warn!("{warning}");
-    }
-    Ok(needs::consolidate(&missing))
+    Ok((needs::consolidate(&missing), warnings))
 }

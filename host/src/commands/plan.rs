@@ -122,7 +122,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
     let id = local_package::identity(&args.namespace, &name)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
     let ground = against::open(args, &id, (&manifest.name, &manifest.version.to_string()), script).await?;
-    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
     let wish = PlanRequest {
         id,
         package: manifest.name.clone(),

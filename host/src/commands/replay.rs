@@ -7,16 +7,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use barbless_domain::grant::Grant;
+use barbless_domain::external::Exchange;
+use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{LimitOverrides, RECORD_INPUT_BYTES};
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, RunRecord};
-use barbless_engine::redaction::secrets::output::{RunOutput, told};
+use barbless_engine::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::{Archive, component_digest};
 use barbless_engine::{bundle, setup};
-use barbless_sandbox::{Component, Sandbox};
+use barbless_sandbox::{Component, Recorded, Sandbox};
 use serde_json::json;
 
 use crate::cli::Replay;
@@ -28,7 +29,7 @@ mod compared;
 mod text;
 
 /// Bytes of a component that is read from a file; the sandbox has its own bound.
-const COMPONENT_BYTES: u64 = 64 * 1024 * 1024;
+const COMPONENT_BYTES: u64 = barbless_domain::limits::COMPONENT_BYTES;
 
 /// Runs the command.
 ///
@@ -42,13 +43,14 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
     let recorded_limits = archive.limits(&record).map_err(|error| runs::report(&error))?;
     let limits = LimitOverrides::merged([&recorded_limits, &args.limits.overrides()]);
     let sandbox = setup::sandbox(Some(args.data_dir.join("components")))?.with_overrides(limits);
-    let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input).await?;
+    let exchanges = archive.exchanges(&record).map_err(|error| runs::report(&error))?;
+    let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input, &exchanges).await?;
     let mut notes = Vec::new();
     if args.component.is_some() {
         notes = changed_bindings(&sandbox, &archive, &record, bytes.clone()).await;
     }
     if let Some(path) = &args.save_fixture {
-        test::save(path, &record, &input, &outcome)?;
+        test::save(path, &record, &input, &exchanges, &outcome)?;
         notes.push(format!("the case is in {}", path.display()));
     }
     let recorded = Trace::of_record(&record);
@@ -150,6 +152,7 @@ async fn run(
     bytes: Vec<u8>,
     words: &str,
     input: &Arc<RunInput>,
+    exchanges: &[Exchange],
 ) -> Result<(RunOutcome, Vec<String>), Report> {
     let component = load(sandbox, bytes, words).await?;
     let Some(declaration) = component.hooks().iter().find(|hook| hook.name == input.hook) else {
@@ -165,11 +168,11 @@ async fn run(
     // A component that lacks an interface does not run at all, so a recorded run had what it imports. Nothing is carried
     // out, so nothing is to be allowed.
     let prepared = sandbox
-        .prepare(&component, &id, &Grant::with(Vec::new()))
+        .prepare(&component, &id, &Grant { interfaces: Interface::ALL.into(), ..Grant::none() })
         .map_err(|error| Report::of(error.reason(), &error).at(words).hint(error.hint()))?;
-    let outcome = prepared.run(input).await;
-    let told = told(input, Some(declaration), &RunOutput::of(&outcome));
-    Ok((outcome, told))
+    let (outcome, _) = prepared.run_with(input, &Recorded::from(exchanges.to_vec())).await;
+    let said = RunOutput::of(&outcome);
+    Ok((outcome, [told(input, Some(declaration), &said), told_of_responses(exchanges, &said)].concat()))
 }
 
 /// What a changed component watches otherwise than the recorded one: its snapshots would have been others.

@@ -35,6 +35,7 @@ use inputs::Prepared;
 
 mod case;
 mod expect;
+mod external;
 mod inputs;
 mod junit;
 mod rewrite;
@@ -90,7 +91,7 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
     }
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;
-    local_package::build_hooks(&args.package, &Ui::new(true))?;
+    local_package::build_all_hooks(&args.package, &Ui::new(true))?;
     let mut bench = Bench::open(args, manifest, grants).await?;
     let result = run_all(&mut bench, &files, wanted).await;
     bench.devcluster.stop().await;
@@ -173,7 +174,7 @@ impl Bench {
         let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
         let cluster = Cluster::new(local_cluster::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
-        let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+        let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
         let services = Services::temporary(cluster, sandbox, "test", facts);
         let trials = BTreeMap::new();
         Ok(Self { package: args.package.clone(), manifest, grants, services, devcluster, trials, _platform: platform })
@@ -223,7 +224,8 @@ async fn run_all(bench: &mut Bench, files: &[File], wanted: impl Fn(&Case) -> bo
     let mut ran = Vec::new();
     for Ready { file, case, trial, prepared } in ready {
         let begun = Instant::now();
-        let tried = trial.run(&prepared.input, &prepared.values).await?;
+        let responder = external::CaseResponder::new(case, &prepared.input.instance.namespace, &bench.services.cluster);
+        let tried = trial.run_with(&prepared.input, &prepared.values, &responder).await?;
         let seconds = begun.elapsed().as_secs_f64();
         let actual = actual_of(tried);
         ran.push(Ran {

@@ -108,7 +108,8 @@ fn script(args: &Dev) -> Result<Script, Report> {
 /// An operator with its defaults, whatever the environment says to others, that grants what is requested.
 fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Report> {
     let file = scratch.join("configuration.yaml");
-    let grants = ["modules", "packages"].map(|key| json!({key: ["*"], "asRequested": true}));
+    let grants = ["modules", "packages"]
+        .map(|key| json!({key: ["*"], "asRequested": true, "extraInterfaces": ["cluster", "http"]}));
     let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
     let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
     let configuration = json!({"kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true});

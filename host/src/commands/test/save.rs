@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
+use barbless_domain::external::{Exchange, HttpResponse, Request, Response};
 use barbless_domain::hook::{Change, Trigger};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::document::{Document, segments};
 use barbless_domain::run::{RunInput, RunOutcome, RunRecord, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values;
@@ -18,7 +20,13 @@ use super::{case, read_text, rewrite};
 ///
 /// # Errors
 /// If the file cannot be read or written, or is no file of cases.
-pub(crate) fn save(path: &Path, record: &RunRecord, input: &RunInput, outcome: &RunOutcome) -> Result<(), Report> {
+pub(crate) fn save(
+    path: &Path,
+    record: &RunRecord,
+    input: &RunInput,
+    exchanges: &[Exchange],
+    outcome: &RunOutcome,
+) -> Result<(), Report> {
     let text = if path.exists() { read_text(path)? } else { String::new() };
     let bad = |problems: Vec<_>| Report::from(barbless_engine::report::failure_of(&problems)).exit(Exit::Usage);
     let document = Document::parse(&path.display().to_string(), &text).map_err(bad)?;
@@ -27,11 +35,11 @@ pub(crate) fn save(path: &Path, record: &RunRecord, input: &RunInput, outcome: &
     let taken = |name: &String| cases.iter().any(|case| case.name == *name);
     let names = (2_u32..).map(|number| format!("{base} ({number})"));
     let name = std::iter::once(base.clone()).chain(names).find(|name| !taken(name)).unwrap_or(base);
-    let case = case_of(&name, input, outcome)?;
+    let case = case_of(&name, input, exchanges, outcome)?;
     rewrite::write(path, &rewrite::appended(&document, &text, &case)?)
 }
 
-fn case_of(name: &str, input: &RunInput, outcome: &RunOutcome) -> Result<Value, Report> {
+fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOutcome) -> Result<Value, Report> {
     let actual = actual_of(input, outcome)?;
     let mut case = Map::new();
     let mut put = |key: &str, value: Value| {
@@ -50,10 +58,37 @@ fn case_of(name: &str, input: &RunInput, outcome: &RunOutcome) -> Result<Value, 
         let snapshots = input.snapshots.iter().map(|(binding, state)| (binding.clone(), snapshot_of(state)));
         put("snapshots", Value::Object(snapshots.collect()));
     }
+    let mut seen = std::collections::BTreeSet::new();
+    let objects =
+        exchanges.iter().flat_map(Exchange::objects).filter(|it| seen.insert(ObjectRef::of(it).ok())).cloned();
+    for (key, items) in [("cluster", Vec::from_iter(objects)), ("http", exchanges.iter().filter_map(http_of).collect())]
+    {
+        if !items.is_empty() {
+            put(key, Value::Array(items));
+        }
+    }
     put("now", json!(moment(input.now_unix_ms)));
     put("seed", json!(hex::encode(input.seed)));
     put("expect", expect::updated(&case::Expect::default(), false, &actual));
     Ok(Value::Object(case))
+}
+
+fn http_of(exchange: &Exchange) -> Option<Value> {
+    let Request::Http(request) = &exchange.request else { return None };
+    let mut entry = json!({"method": request.method, "url": request.url});
+    match &exchange.response {
+        Response::Http(HttpResponse { status, headers, body }) => {
+            entry["status"] = json!(status);
+            entry["headers"] = headers.iter().cloned().collect();
+            match str::from_utf8(body) {
+                Ok(text) => entry["body"] = json!(text),
+                Err(_) => entry["bodyHex"] = json!(hex::encode(body)),
+            }
+        }
+        Response::Failed(why) | Response::Denied(why) => entry["error"] = json!(why),
+        _ => return None,
+    }
+    Some(entry)
 }
 
 /// What a hook left, as documents. What the host would make of it is for the test to say.

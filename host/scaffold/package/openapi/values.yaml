@@ -1,0 +1,11 @@
+# What templates see: the settings, and what hooks set.
+x-extend:
+  schema: settings.yaml
+type: object
+@OPEN@properties:
+  internal:
+    type: object
+    default: {}
+    properties:
+      greeting:
+        type: string

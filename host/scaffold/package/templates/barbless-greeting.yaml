@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: @OBJECT@-greeting
+data:
+  greeting: {{ .Values.@KEY@internal.greeting | quote }}

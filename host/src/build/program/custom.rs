@@ -1,0 +1,30 @@
+//! Builds a component with the author's own command.
+
+use std::process::Command;
+
+use serde::Deserialize;
+
+use super::{BUILD_FILE, Job, Report, folders_below};
+use crate::build::{BuildError, ProgramProblem};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BuildFile {
+    command: Vec<String>,
+}
+
+pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
+    let failed = |why: &str| job.error(ProgramProblem::Failed, format!("{BUILD_FILE}: {why}"));
+    let document =
+        barbless_engine::files::read_document(&job.folder().join(BUILD_FILE)).map_err(|it| failed(&it.message))?;
+    let file =
+        BuildFile::deserialize(document).map_err(|error| failed(&format!("{error}; write `command: [make, hook]`")))?;
+    let (program, arguments) = file.command.split_first().ok_or_else(|| failed("`command` is empty"))?;
+    // Whether a relative program is found from the child's folder differs between systems.
+    let mut command = Command::new(if program.contains('/') { job.folder().join(program) } else { program.into() });
+    command.args(arguments).current_dir(job.folder());
+    command.env("BARBLESS_WIT", job.work.join("wit")).env("BARBLESS_OUTPUT", job.work.join("component.wasm"));
+    job.run(&mut command, "install the program that barbless-build.yaml names")?;
+    let bytes = job.output("component.wasm").map_err(|_| failed("the command did not write $BARBLESS_OUTPUT"))?;
+    Ok((bytes, Report { folders: Some(folders_below(&job.folder())), ..Report::default() }))
+}

@@ -1,0 +1,52 @@
+//! The arguments of `new` and `lint`.
+
+use std::path::PathBuf;
+
+/// `barbless new`
+#[derive(Debug, clap::Args)]
+pub struct New {
+    /// Folder to create. Its last part is the name of the package.
+    #[arg(value_name = "NAME")]
+    pub folder: PathBuf,
+    /// Language of the hook.
+    #[arg(long, value_enum, default_value = "rust")]
+    pub lang: Language,
+    /// Start from a copy of this Helm chart (folder or .tgz).
+    #[arg(long, value_name = "CHART", conflicts_with = "module")]
+    pub from_chart: Option<PathBuf>,
+    /// Create a module instead of an application.
+    #[arg(long)]
+    pub module: bool,
+}
+
+/// A language of hooks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Language {
+    /// With barbless-sdk.
+    Rust,
+    /// With Deckhouse's module-sdk.
+    Go,
+    /// With the deckhouse library.
+    Python,
+    /// With the built-in SDK.
+    Typescript,
+}
+
+/// `barbless lint`
+#[derive(Debug, clap::Args)]
+pub struct Lint {
+    /// Folder of the package or Helm chart, or a chart archive (.tgz).
+    pub package: PathBuf,
+    /// Fail on warnings too.
+    #[arg(long)]
+    pub strict: bool,
+    /// Settings (YAML or JSON file). Default: those of dev.yaml, before and after its change.
+    #[arg(short = 'f', long, value_name = "FILE")]
+    pub settings: Option<PathBuf>,
+    /// The platform (YAML file: `version`, `modules`, `values`). Default: `platform` of dev.yaml.
+    #[arg(long, value_name = "FILE")]
+    pub platform: Option<PathBuf>,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
+}

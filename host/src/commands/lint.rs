@@ -1,0 +1,85 @@
+//! `barbless lint`: loads a package, previews its install and upgrade, and compares what they need with its permissions.
+
+use std::path::Path;
+
+use barbless_domain::grant::needs::{self, permission_list};
+use barbless_domain::grant::{Grant, Interface};
+use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::report::{Exit, Report};
+
+use super::permissions::needs_beyond;
+use crate::cli::Permissions;
+use crate::cli::authoring::Lint;
+use crate::ui::Ui;
+use crate::{local_package, output};
+
+#[derive(Default)]
+struct Findings {
+    errors: Vec<String>,
+    warnings: Vec<String>,
+    /// What the preview could not check, such as a hook that needs HTTP.
+    notes: Vec<String>,
+}
+
+pub(super) async fn command(Lint { package, strict, settings, platform, limits }: Lint) -> Result<Exit, Report> {
+    local_package::manifest(&package)?;
+    local_package::build_all_hooks(&package, &Ui::new(true))?;
+    let findings = findings(&Permissions { settings, platform, limits, ..arguments(&package) }).await;
+    let (errors, warnings) = (findings.errors.len(), findings.warnings.len());
+    output::print(&format!("{}errors: {errors}, warnings: {warnings}\n", findings.text()))?;
+    Ok(if errors > 0 || strict && warnings > 0 { Exit::Failed } else { Exit::Ok })
+}
+
+/// Prints the findings of a package whose hooks are built. They fail nothing: it may need settings that dev.yaml lacks.
+pub(super) async fn tell_findings(package: &Path) {
+    for line in findings(&arguments(package)).await.text().lines() {
+        output::tell(&format!("lint: {line}"));
+    }
+}
+
+fn arguments(package: &Path) -> Permissions {
+    let (package, limits) = (package.to_owned(), barbless_engine::flags::Limits::default());
+    Permissions { package, write: false, settings: None, namespace: None, name: None, platform: None, limits }
+}
+
+async fn findings(args: &Permissions) -> Findings {
+    let mut findings = Findings::default();
+    if let Err(report) = Box::pin(findings.collect(args)).await {
+        findings.errors.push(report.to_string());
+    }
+    findings
+}
+
+impl Findings {
+    async fn collect(&mut self, args: &Permissions) -> Result<(), Report> {
+        let manifest = local_package::manifest(&args.package)?;
+        let (missing, warnings) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+        let (notes, warnings): (Vec<_>, Vec<_>) =
+            warnings.iter().partition(|it| it.starts_with("permissions may be incomplete"));
+        self.notes.extend(notes.iter().map(|it| format!("note: {it}")));
+        self.warnings.extend(warnings.iter().map(|it| format!("warning: {it}")));
+        if !missing.is_empty() {
+            self.errors.push(format!(
+                "error[NotGranted]: the manifest lacks these permissions; `barbless permissions --write` adds them:\n{}",
+                permission_list(&missing, "  ").trim_end()
+            ));
+        }
+        if manifest.permissions.is_empty() || !self.notes.is_empty() {
+            return Ok(());
+        }
+        let nothing = Grants::Fixed(Grant { interfaces: Interface::ALL.into(), ..Grant::none() });
+        let unused = needs::unused(&manifest.permissions, &needs_beyond(args, &manifest, &nothing).await?.0);
+        if !unused.is_empty() {
+            self.warnings.push(format!(
+                "warning: a preview on an empty cluster did not use these permissions; remove them unless events, a \
+                 schedule, existing objects or other settings need them:\n{}",
+                permission_list(&unused, "  ").trim_end()
+            ));
+        }
+        Ok(())
+    }
+
+    fn text(&self) -> String {
+        self.errors.iter().chain(&self.warnings).chain(&self.notes).flat_map(|it| [it.as_str(), "\n"]).collect()
+    }
+}

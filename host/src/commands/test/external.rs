@@ -1,0 +1,86 @@
+//! Answers the `cluster` and `http` requests of a hook from its test case.
+
+use barbless_cluster::Cluster;
+use barbless_domain::external::{Collection, Kind, Request, Response};
+use barbless_engine::reconciler::external::read;
+use barbless_sandbox::{PendingResponse, Recorded, Responder};
+use serde_json::Value;
+
+use super::case::Case;
+
+pub(super) struct CaseResponder<'a> {
+    objects: &'a [Value],
+    /// Of the application, and of the objects that name none.
+    namespace: &'a str,
+    http: Recorded,
+    /// Knows the built-in kinds and the package's CRDs.
+    discovery: &'a Cluster,
+}
+
+fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+impl<'a> CaseResponder<'a> {
+    pub(super) fn new(case: &'a Case, namespace: &'a str, discovery: &'a Cluster) -> Self {
+        Self { objects: &case.cluster, namespace, http: case.http.clone().into(), discovery }
+    }
+
+    fn members(&self, Collection { api_version, kind, namespace }: &Collection) -> Vec<Value> {
+        let of_kind =
+            self.objects.iter().filter(|it| (text(it, "/apiVersion"), text(it, "/kind")) == (api_version, kind));
+        let mut objects = Vec::from_iter(of_kind.cloned());
+        if !namespace.is_empty() {
+            for object in objects.iter_mut().filter(|it| text(it, "/metadata/namespace").is_empty()) {
+                object["metadata"]["namespace"] = self.namespace.into();
+            }
+            objects.retain(|it| text(it, "/metadata/namespace") == namespace);
+        }
+        objects
+    }
+
+    async fn answer(&self, request: &Request) -> Response {
+        match request {
+            Request::Http(_) => self.http.respond(request).await,
+            Request::Get(collection, name) => Response::Objects(
+                self.members(collection).into_iter().filter(|it| text(it, "/metadata/name") == name).collect(),
+            ),
+            Request::List(collection, selectors) => {
+                barbless_devcluster::select(self.members(collection), &selectors.labels, &selectors.fields)
+                    .map_or_else(Response::Failed, Response::Objects)
+            }
+            Request::ApiVersions | Request::Kinds(_) => {
+                let mut response = read(self.discovery, request).await;
+                self.objects.iter().for_each(|object| add_kind(&mut response, request, object));
+                response
+            }
+        }
+    }
+}
+
+/// Serves the kind of an object whose CRD belongs to another package.
+fn add_kind(response: &mut Response, request: &Request, object: &Value) {
+    let (api_version, name) = (text(object, "/apiVersion"), text(object, "/kind"));
+    match (response, request) {
+        (Response::ApiVersions(versions), _) if !versions.iter().any(|it| it == api_version) => {
+            versions.push(api_version.to_owned());
+        }
+        (Response::Kinds(kinds), Request::Kinds(asked))
+            if asked == api_version && kinds.iter().all(|it| it.name != name) =>
+        {
+            let plural = kube::core::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "", name)).plural;
+            kinds.push(Kind {
+                name: name.to_owned(),
+                plural,
+                namespaced: !text(object, "/metadata/namespace").is_empty(),
+            });
+        }
+        _ => {}
+    }
+}
+
+impl Responder for CaseResponder<'_> {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        Box::pin(self.answer(request))
+    }
+}
