@@ -14,6 +14,7 @@ mod fixtures;
 mod health;
 mod hooks;
 mod hostile;
+mod languages;
 mod life;
 mod limits;
 mod metrics;

@@ -12,7 +12,7 @@ use crate::world::root;
 /// Paths that are not scanned: tests, the table itself, and code that speaks the vocabulary of Kubernetes, Argo CD, jq,
 /// Go or Helm.
 const SKIPPED: &str = "tests tests.rs benches examples target domain/src/fixtures.rs reason/table.rs \
-    host/devcluster host/health host/jq guest-sdk/macros \
+    host/scaffold host/devcluster host/health host/jq guest-sdk/macros \
     template/src/funcs template/src/gofmt template/src/gofmt.rs template/src/yaml template/src/generated \
     template/src/object.rs template/src/chart.rs template/src/render.rs cluster/src/crd cluster/src/crd.rs";
 
@@ -39,7 +39,9 @@ const OTHER_WORDS: &[&str] = &[
     // Keys of the template context, headings and other names.
     "Digests Enabled Images Instance Name Package Platform Registry Settings Version CRDs Cluster Deckhouse Default Events \
      Helm Help Kind Kubernetes KubernetesVersion Next Notes PlatformVersion Static StoredPatch Threads Unspecified \
-     Upgrade Wire Ki Mi Gi",
+     Upgrade Wire Ki Mi Gi Unnamed String",
+    // Types of binding contexts in shell-operator.
+    "Group Schedule Synchronization",
 ];
 
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.

@@ -1,0 +1,5 @@
+type: object
+properties:
+  action: {type: string, default: values}
+  url: {type: string, default: ""}
+  method: {type: string, default: GET}

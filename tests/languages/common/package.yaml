@@ -1,0 +1,6 @@
+type: Application
+name: conformance
+version: 0.1.0
+httpHosts: [api.example.com]
+permissions:
+  - {apiGroups: [""], kinds: [ConfigMap, Secret], verbs: [watch, create, patch, delete]}

@@ -1,0 +1,50 @@
+import os
+import random
+import secrets
+import time
+
+from deckhouse import hook
+from lib.objects import config_map
+
+DRAWN_AT_START = random.random()
+
+
+def main(ctx):
+    module = os.getenv("MODULE_NAME")
+    settings, values = (it[module] if module else it for it in (ctx.config_values, ctx.values))
+    internal, patches = values["internal"], ctx.kubernetes
+    match settings["action"]:
+        case "values":
+            internal["words"] = [item["filterResult"] for item in ctx.snapshots["inputs"]]
+            internal["copy"] = internal.get("kept")
+            internal.pop("old", None)
+            print("collected")
+            ctx.metrics.collect({"name": "conformance_runs", "action": "add", "value": 1, "labels": {"a": "b"}})
+            ctx.metrics.collect({"name": "conformance_words", "set": len(internal["words"])})
+        case "count":
+            internal["count"] = len(ctx.snapshots["inputs"])
+        case "operations":
+            patches.create(config_map("a"))
+            patches.create_if_not_exists(config_map("b"))
+            patches.create_or_update(config_map("c"))
+            patches.merge_patch("ConfigMap", "", "a", {"data": {"k": "v"}}, ignoreMissingObject=True)
+            patches.json_patch("cm", "", "a", [{"op": "remove", "path": "/data/k"}])
+            patches.collect({"operation": "JQPatch", "kind": "ConfigMap", "name": "b", "jqFilter": '.data.k = "v"'})
+            patches.delete_in_backgroud("ConfigMap", "", "c", "v1")
+        case "error":
+            patches.create(config_map("a"))
+            raise RuntimeError("the database is not ready")
+        case "crash":
+            raise IndexError("out of range")
+        case "clock":
+            from datetime import datetime
+
+            # No analysis of the source finds these imports.
+            year = next(__import__("cs" + "v").reader(["1970"]))[0]
+            internal["now"] = int(time.time()) + datetime.strptime(year, "%Y").year - 1970
+        case "random":
+            internal["random"] = [str(random.random()), secrets.token_hex(), str(DRAWN_AT_START)]
+
+
+if __name__ == "__main__":
+    hook.run(main, configpath="conformance.yaml")

@@ -1,0 +1,62 @@
+import { type Bindings, RequestError, hook } from "barbless";
+import { get, list } from "barbless/cluster";
+import { send } from "barbless/http";
+
+const bindings: Bindings = {
+  beforeHelm: 10,
+  kubernetes: [
+    { name: "inputs", apiVersion: "v1", kind: "ConfigMap", jqFilter: ".data.word", labelSelector: { matchLabels: { role: "input" } } },
+  ],
+};
+
+const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } });
+const target = (name: string, kind = "ConfigMap") => ({ apiVersion: "v1", kind, name });
+
+hook<{ action: string; url: string; method: string }>("conformance", bindings, async (ctx) => {
+  const set = (name: string, value: unknown) => ctx.values.set(`/internal/${name}`, value);
+  const { patches, settings } = ctx;
+  await Promise.resolve();
+  switch (settings.action) {
+    case "values": {
+      const words = ctx.snapshot<string>("inputs");
+      set("words", words);
+      set("copy", ctx.values.get("/internal/kept") ?? "");
+      ctx.values.remove("/internal/old");
+      ctx.log.info("collected", { count: words.length });
+      ctx.metrics.add("conformance_runs", 1, { a: "b" });
+      return ctx.metrics.set("conformance_words", words.length);
+    }
+    case "operations":
+      patches.create(configMap("a"));
+      patches.createIfNotExists(configMap("b"));
+      patches.createOrUpdate(configMap("c"));
+      patches.mergePatch(target("a"), { data: { k: "v" } }, { ignoreMissingObject: true });
+      patches.jsonPatch(target("a"), [{ op: "remove", path: "/data/k" }]);
+      patches.jqPatch(target("b"), '.data.k = "v"');
+      return patches.delete(target("c"));
+    case "error":
+      patches.create(configMap("a"));
+      throw new Error("the database is not ready");
+    case "crash":
+      throw new RangeError("out of range");
+    case "clock":
+      return set("now", Math.floor(Date.now() / 1000));
+    case "random":
+      return set("random", [String(Math.random()), crypto.randomUUID()]);
+    case "cluster":
+      set("listed", list("v1", "Secret", { labelSelector: "role=input" }).map((it) => it.metadata.name));
+      set("found", get(target("b", "Secret")) !== undefined);
+      set("missing", get(target("c", "Secret")) === undefined);
+      try {
+        get({ ...target("c", "Secret"), namespace: "other" });
+      } catch (error) {
+        set("foreignIsForbidden", error instanceof RequestError && error.code === "forbidden");
+      }
+      return;
+    case "http": {
+      const response = send(settings.url, { method: settings.method });
+      set("status", response.status);
+      set("body", response.text());
+    }
+  }
+});
