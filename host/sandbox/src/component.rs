@@ -78,6 +78,7 @@ struct Loaded {
     interfaces: BTreeSet<Interface>,
     worlds: BTreeSet<World>,
     hooks: Vec<HookDeclaration>,
+    process_names: Vec<String>,
     describe_log: Vec<LogLine>,
     compiled: wasmtime::component::Component,
 }
@@ -123,6 +124,10 @@ impl Component {
     #[must_use]
     pub fn hooks(&self) -> &[HookDeclaration] {
         &self.0.hooks
+    }
+
+    pub(crate) fn process_names(&self) -> &[String] {
+        &self.0.process_names
     }
 
     /// What it logged while it described itself.
@@ -228,6 +233,7 @@ impl Sandbox {
             interfaces: made.scan.interfaces,
             worlds: made.scan.worlds,
             hooks: Vec::new(),
+            process_names: Vec::new(),
             describe_log: Vec::new(),
             compiled: made.compiled,
         };
@@ -293,7 +299,10 @@ impl Sandbox {
                 if let (None, Some(config), Some(run)) = (exports.run, exports.process_config, exports.process_run) {
                     let config = process::config(&mut store, &instance, config, run).map_err(|error| misfit(&error))?;
                     let printed = machine.drive(&clock, config.call_async(&mut store, ())).await;
-                    printed.map(|(printed,)| process::declarations(&printed))
+                    printed.map(|(printed,)| {
+                        loaded.process_names = process::names(&printed);
+                        process::declarations(&printed)
+                    })
                 } else if loaded.worlds.contains(&World::Hooks) {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
                     let hooks = machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await;

@@ -198,7 +198,7 @@ impl Prepared {
         };
         let instance = pre.instantiate_async(&mut *store).await?;
         if exports.run.is_none() {
-            return Box::pin(process::run(store, &instance, run, component.hooks(), input)).await;
+            return Box::pin(process::run(store, &instance, run, component, input)).await;
         }
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;

@@ -8,6 +8,7 @@ use barbless_domain::run::{RunEnd, RunInput};
 use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentType, Instance, Lift, TypedFunc};
 
+use crate::component::Component;
 use crate::contract::exports::barbless::hooks::hooks::HookError;
 use crate::error::LoadError;
 use crate::outcome::hook_error;
@@ -49,28 +50,43 @@ pub(crate) fn config(
     instance.get_typed_func(store, config)
 }
 
+/// The hooks that have a binding. addon-operator accepts the others too, and never runs them.
 pub(crate) fn declarations(hooks: &[HookConfig]) -> Result<Vec<HookDeclaration>, LoadError> {
-    let declare = |hook: &HookConfig| {
-        printed::declaration(&hook.name, &hook.config).map_err(|problems| {
-            // The lines are not those of a file.
-            let problems = Vec::from_iter(problems.iter().map(|it| format!("{}: {}", it.path, it.message)));
-            LoadError::BadDeclaration { what: shown(&format!("hook '{}': {}", hook.name, problems.join("; ")), 2048) }
-        })
-    };
-    hooks.iter().take(HOOKS_PER_PACKAGE + 1).map(declare).collect()
+    let mut declarations = Vec::new();
+    for hook in hooks.iter().take(HOOKS_PER_PACKAGE + 1) {
+        match printed::declaration(&hook.name, &hook.config) {
+            Ok(declaration) => declarations.push(declaration),
+            Err(problems) if problems.iter().all(|it| it.reason == "NoBindings") => {
+                tracing::warn!("hook '{}' has no binding and never runs", shown(&hook.name, 253));
+            }
+            Err(problems) => {
+                // The lines are not those of a file.
+                let problems = problems.iter().map(|it| format!("{} {}", it.path, it.message).trim().to_owned());
+                let what = format!("hook '{}': {}", hook.name, Vec::from_iter(problems).join("; "));
+                return Err(LoadError::BadDeclaration { what: shown(&what, 2048) });
+            }
+        }
+    }
+    Ok(declarations)
+}
+
+/// The names in the order of `config`, by which a request selects its hook.
+pub(crate) fn names(hooks: &[HookConfig]) -> Vec<String> {
+    hooks.iter().take(HOOKS_PER_PACKAGE + 1).map(|it| shown(&it.name, 256)).collect()
 }
 
 pub(crate) async fn run(
     store: &mut Store<State>,
     instance: &Instance,
     export: ComponentExportIndex,
-    hooks: &[HookDeclaration],
+    component: &Component,
     input: &RunInput,
 ) -> wasmtime::Result<RunEnd> {
     let failed = |code: &str, message| {
         hook_error(HookError { code: code.to_owned(), message, hint: None, retry_after_ms: None })
     };
-    let Some((index, hook)) = (0..).zip(hooks).find(|(_, hook)| hook.name == input.hook) else {
+    let index = (0..).zip(component.process_names()).find_map(|(index, name)| (*name == input.hook).then_some(index));
+    let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == input.hook)) else {
         return Ok(failed("HookNotFound", format!("the component has no hook '{}'", input.hook)));
     };
     let request = match Request::new(index, hook, input, store.data().limits.memory_bytes) {

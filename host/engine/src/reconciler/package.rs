@@ -132,8 +132,8 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
             }
             enablers.push(Arc::clone(&linked));
         }
-        // To decide is work enough for a component.
-        if !(decides && declared.is_empty()) {
+        // A Go program can consist of a settings check.
+        if !((decides || checks_settings) && declared.is_empty()) {
             declarations.push(ComponentDeclarations {
                 component: path.clone(),
                 hooks: declared,
