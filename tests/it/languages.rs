@@ -152,7 +152,8 @@ fn conforms(language: &str, source: &str) -> PathBuf {
     let data = tempfile::tempdir().unwrap();
     let data = ["--data-dir", data.path().to_str().unwrap()];
     write(&package.join("dev.yaml"), "settings: {action: random}");
-    let printed = succeeds("dev", &package, &[&["--once", "-n", "default"][..], &data].concat());
+    // The data folder has a cache of its own, so the component is compiled again.
+    let printed = succeeds("dev", &package, &[&["--once", "--timeout", "900", "-n", "default"][..], &data].concat());
     assert!(!printed.contains("do not run"), "{printed}");
     for id in ["1", "2"] {
         assert!(
