@@ -42,7 +42,8 @@ impl Process {
 
     /// A script with one call of jq, if there are bash and jq.
     pub(crate) fn bash(files: &Path) -> Option<Self> {
-        find("jq")?;
+        let version = Command::new(find("jq")?).arg("--version").output().ok()?;
+        println!("bash calls {}", String::from_utf8_lossy(&version.stdout));
         Some(Self::new(find("bash")?, vec![format!("{BENCHES}/process/hook.sh").into()], files))
     }
 
