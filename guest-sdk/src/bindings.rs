@@ -23,6 +23,18 @@ pub mod external {
     wit_bindgen::generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
 }
 
+/// The queues and failure policies of single bindings.
+pub mod binding_options {
+    wit_bindgen::generate!({
+        path: "wit",
+        world: "with-binding-options",
+        pub_export_macro: true,
+        export_macro_name: "export_binding_options",
+        default_bindings_module: "barbless_sdk::bindings::binding_options",
+        additional_derives: [PartialEq, Eq],
+    });
+}
+
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({

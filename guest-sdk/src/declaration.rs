@@ -3,6 +3,9 @@
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::{Context, Result};
 
+pub use crate::bindings::binding_options::exports::barbless::hooks::binding_options::{
+    BindingKind, FailurePolicy, Options as BindingOptions,
+};
 pub use wit::{
     AdmissionBinding, AdmissionRule, Binding, ConversionBinding, FieldRequirement, HookDeclaration, KubernetesBinding,
     LabelOperator, LabelRequirement, LabelSelector, Projection, RateLimit, ScheduleBinding, WatchEventType,
@@ -27,6 +30,11 @@ pub trait Hook {
 
     /// Why the hook runs, and how.
     fn declaration() -> HookDeclaration;
+
+    /// The bindings that have their own queue or failure policy.
+    fn binding_options() -> Vec<BindingOptions> {
+        Vec::new()
+    }
 
     /// Runs it.
     ///

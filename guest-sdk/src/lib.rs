@@ -136,6 +136,7 @@ macro_rules! component {
         const _: () = {
             use $crate::__private::Component;
     $crate::bindings::hooks::export_hooks!(Component with_types_in $crate::bindings::hooks);
+    $crate::bindings::binding_options::export_binding_options!(Component with_types_in $crate::bindings::binding_options);
         };
     };
 }

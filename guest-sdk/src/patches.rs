@@ -172,6 +172,14 @@ impl<'a> Patches<'a> {
         self.collector.jq_patch(&target.wit, program, self.options);
     }
 
+    /// Evicts a Pod, which needs the permission to delete it. An empty namespace is that of the application. The run
+    /// fails if a PodDisruptionBudget refuses; a missing Pod is not an error.
+    pub fn evict(self, namespace: &str, pod: &str) {
+        let metadata = serde_json::json!({"namespace": namespace, "name": pod});
+        let eviction = serde_json::json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata});
+        self.collector.create(&eviction.to_string(), self.options);
+    }
+
     /// Deletes an object without waiting for it to be removed. A missing object is not an error.
     pub fn delete(self, target: &ObjectRef, propagation: Propagation) {
         self.collector.delete(&target.wit, propagation, self.options);

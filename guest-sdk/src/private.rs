@@ -58,6 +58,7 @@ mod guest {
     use std::ptr;
     use std::sync::atomic::{AtomicPtr, Ordering};
 
+    use crate::bindings::binding_options::exports::barbless::hooks::binding_options;
     use crate::bindings::hooks::barbless::hooks::{log, patch_collector, types};
     use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
     use crate::{Context, Hook, Result, host};
@@ -66,6 +67,7 @@ mod guest {
     pub struct Registration {
         name: &'static str,
         declaration: fn() -> wit::HookDeclaration,
+        binding_options: fn() -> Vec<binding_options::Options>,
         run: fn(&mut Context) -> Result<()>,
         next: AtomicPtr<Registration>,
     }
@@ -74,7 +76,13 @@ mod guest {
 
     impl Registration {
         pub const fn new<H: Hook>() -> Self {
-            Self { name: H::NAME, declaration: H::declaration, run: H::run, next: AtomicPtr::new(ptr::null_mut()) }
+            Self {
+                name: H::NAME,
+                declaration: H::declaration,
+                binding_options: H::binding_options,
+                run: H::run,
+                next: AtomicPtr::new(ptr::null_mut()),
+            }
         }
     }
 
@@ -101,6 +109,12 @@ mod guest {
 
     /// What is exported.
     pub struct Component;
+
+    impl binding_options::Guest for Component {
+        fn describe() -> Vec<binding_options::Options> {
+            registrations().flat_map(|hook| (hook.binding_options)()).collect()
+        }
+    }
 
     impl wit::Guest for Component {
         fn describe() -> Vec<wit::HookDeclaration> {

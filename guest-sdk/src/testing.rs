@@ -28,6 +28,7 @@
 //! ```
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use serde_json::{Value, json};
@@ -269,6 +270,7 @@ impl TestContext {
             operations: state.operations.clone(),
             logs: state.logs.clone(),
             metrics: state.metrics.clone(),
+            metric_groups: state.metric_groups.clone(),
             request: state.request.clone(),
             answer: state.answers.first().cloned(),
             result: result.and_then(|()| webhook::check(&state, &values)),
@@ -283,6 +285,7 @@ pub struct Outcome {
     values: Value,
     logs: Vec<LogLine>,
     metrics: Vec<Measurement>,
+    metric_groups: BTreeMap<String, Vec<Measurement>>,
     request: Value,
     answer: Option<crate::webhook::Answer>,
     result: Result<()>,
@@ -310,7 +313,12 @@ impl Outcome {
         &self.logs
     }
 
-    /// The metric samples.
+    /// The samples that a group has after the run: none if it was expired, and `None` if the run did not touch it.
+    pub fn metric_group(&self, group: &str) -> Option<&[Measurement]> {
+        self.metric_groups.get(group).map(Vec::as_slice)
+    }
+
+    /// The metric samples outside groups.
     pub fn metrics(&self) -> &[Measurement] {
         &self.metrics
     }
@@ -488,6 +496,7 @@ impl Default for State {
             operations: Vec::new(),
             logs: Vec::new(),
             metrics: Vec::new(),
+            metric_groups: BTreeMap::new(),
             request: Value::Null,
             answers: Vec::new(),
             cluster: Vec::new(),

@@ -4,8 +4,10 @@
 //! bindings of rows N are configurations of shell-operator, as the rows have them.
 
 mod bindings;
+mod evictions;
 mod jq;
 mod operate;
 mod patches;
+mod policies;
 mod queues;
 mod values;

@@ -154,7 +154,7 @@ fn conforms(language: &str, source: &str) -> PathBuf {
     write(&package.join("dev.yaml"), "settings: {action: random}");
     // The data folder has a cache of its own, so the component is compiled again.
     let printed = succeeds("dev", &package, &[&["--once", "--timeout", "900", "-n", "default"][..], &data].concat());
-    assert!(!printed.contains("do not run"), "{printed}");
+    assert!(!printed.contains("do not run") && printed.contains("readiness"), "{printed}");
     for id in ["1", "2"] {
         assert!(
             succeeds("replay", Path::new(id), &[&["-o", "json"][..], &data].concat()).contains("\"identical\": true")

@@ -88,6 +88,9 @@ kind: ClusterRole
 {{ include "barbless.metadata" (list . $name "") }}
 rules:
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+  {{- if has "pods" (.Values.rbac.workloads.resources.core | default list) }}
+  - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
+  {{- end }}
   {{- range $group, $resources := .Values.rbac.workloads.resources }}
   - apiGroups: [{{ eq $group "core" | ternary "" $group | quote }}]
     resources: {{ toJson $resources }}

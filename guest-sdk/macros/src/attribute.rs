@@ -10,8 +10,8 @@ use syn::punctuated::Punctuated;
 use syn::{Error, Ident, LitBool, LitInt, LitStr, Result, Token, parenthesized};
 
 use crate::declaration::{
-    Binding, Declaration, Event, FieldRequirement, Kubernetes, LabelOperator, LabelRequirement, Labels, Lifecycle,
-    Projection, RateLimit,
+    Binding, BindingOptions, Declaration, Event, FieldRequirement, Kubernetes, LabelOperator, LabelRequirement, Labels,
+    Lifecycle, Projection, RateLimit,
 };
 
 /// As the contract has it.
@@ -31,6 +31,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
     let mut bindings: Vec<(Binding, Span)> = Vec::new();
     // Lifecycle bindings without an order of their own, by index.
     let mut unordered = Vec::new();
+    let mut options = Vec::new();
 
     each(input, |word, input| {
         let span = word.span();
@@ -43,12 +44,15 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                 input.parse::<Token![=]>()?;
                 once(&mut order, &word, (integer(input)?, span))
             }
-            "schedule" => {
-                bindings.push((schedule(input, span)?, span));
-                Ok(())
-            }
-            "kubernetes" => {
-                bindings.push((Binding::Kubernetes(Box::new(kubernetes(input, span)?)), span));
+            kind @ ("schedule" | "kubernetes" | "readiness") => {
+                let mut own = BindingOptions::default();
+                let binding = match kind {
+                    "schedule" => schedule(input, span, &mut own)?,
+                    "kubernetes" => Binding::Kubernetes(Box::new(kubernetes(input, span, &mut own)?)),
+                    _ => readiness(input, &mut own)?,
+                };
+                options.extend((own != BindingOptions::default()).then_some((bindings.len(), own)));
+                bindings.push((binding, span));
                 Ok(())
             }
             "validating" => webhook::admission(input, span).map(|it| bindings.push((Binding::Validating(it), span))),
@@ -60,7 +64,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                         &word,
                         "a binding (`on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, \
                          `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`, `validating`, \
-                         `mutating`, `conversion`) or an option \
+                         `mutating`, `conversion`, `readiness`) or an option \
                          (`name`, `queue`, `order`, `allow_failure`, `rate_limit`)",
                     ));
                 };
@@ -105,6 +109,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
         queue: queue.unwrap_or_else(|| "main".to_owned()),
         allow_failure: allow_failure.unwrap_or(false),
         rate_limit,
+        options,
     })
 }
 
@@ -210,7 +215,28 @@ fn parse_rate_limit(input: ParseStream<'_>, span: Span) -> Result<RateLimit> {
     Ok(RateLimit { min_interval_ms, burst: burst.unwrap_or(1) })
 }
 
-fn schedule(input: ParseStream<'_>, span: Span) -> Result<Binding> {
+fn readiness(input: ParseStream<'_>, options: &mut BindingOptions) -> Result<Binding> {
+    *options = BindingOptions { queue: Some("readiness".to_owned()), allow_failure: None, is_readiness: true };
+    let mut period = None;
+    if input.peek(syn::token::Paren) {
+        let inside;
+        parenthesized!(inside in input);
+        each(&inside, |word, input| {
+            if word != "period_seconds" {
+                return Err(unknown(&word, "`period_seconds`"));
+            }
+            input.parse::<Token![=]>()?;
+            let literal: LitInt = input.parse()?;
+            match literal.base10_parse::<u32>()? {
+                seconds @ 1..=3600 => once(&mut period, &word, seconds),
+                _ => Err(Error::new(literal.span(), "`period_seconds` must be between 1 and 3600")),
+            }
+        })?;
+    }
+    Ok(Binding::Schedule { name: "readiness".to_owned(), crontab: format!("@every {}s", period.unwrap_or(15)) })
+}
+
+fn schedule(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) -> Result<Binding> {
     if input.peek(Token![=]) {
         return Ok(Binding::Schedule { name: String::new(), crontab: crontab(input)? });
     }
@@ -221,7 +247,9 @@ fn schedule(input: ParseStream<'_>, span: Span) -> Result<Binding> {
     each(&inside, |word, input| match word.to_string().as_str() {
         "name" => once(&mut name, &word, filled(input)?),
         "crontab" => once(&mut crontab_text, &word, crontab(input)?),
-        _ => Err(unknown(&word, "`name` or `crontab`")),
+        "queue" => once(&mut options.queue, &word, queue_name(input)?),
+        "allow_failure" => once(&mut options.allow_failure, &word, flag(input)?),
+        _ => Err(unknown(&word, "`name`, `crontab`, `queue` or `allow_failure`")),
     })?;
     let crontab = crontab_text.ok_or_else(|| Error::new(span, "`schedule` needs `crontab = \"…\"`"))?;
     Ok(Binding::Schedule { name: name.unwrap_or_default(), crontab })
@@ -244,7 +272,7 @@ fn crontab(input: ParseStream<'_>) -> Result<String> {
     Ok(text)
 }
 
-fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
+fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) -> Result<Kubernetes> {
     let (mut name, mut api_version, mut kind, mut group) = (None, None, None, None);
     let (mut names, mut labels, mut fields, mut included) = (None, None, None, None);
     let (mut synchronization, mut wait, mut keep_full_objects) = (None, None, None);
@@ -259,6 +287,8 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
             "name" => once(&mut name, &word, filled(input)?),
             "api_version" => once(&mut api_version, &word, filled(input)?),
             "kind" => once(&mut kind, &word, filled(input)?),
+            "queue" => once(&mut options.queue, &word, queue_name(input)?),
+            "allow_failure" => once(&mut options.allow_failure, &word, flag(input)?),
             "group" => once(&mut group, &word, filled(input)?),
             "names" => once(&mut names, &word, strings(input)?),
             "labels" => once(&mut labels, &word, parse_labels(input)?),
@@ -285,7 +315,7 @@ fn kubernetes(input: ParseStream<'_>, span: Span) -> Result<Kubernetes> {
                 &word,
                 "`name`, `api_version`, `kind`, `names`, `labels`, `field_selector`, `fields`, `jq`, `filter`, \
                  `events`, `synchronization`, `wait`, `keep_full_objects`, `group`, `include_snapshots_from`, \
-                 `namespaces` or `namespace_labels`",
+                 `namespaces`, `namespace_labels`, `queue` or `allow_failure`",
             )),
         }
     })?;

@@ -8,6 +8,16 @@ pub(crate) struct Declaration {
     pub(crate) queue: String,
     pub(crate) allow_failure: bool,
     pub(crate) rate_limit: Option<RateLimit>,
+    /// By index of the binding.
+    pub(crate) options: Vec<(usize, BindingOptions)>,
+}
+
+/// What a schedule or kubernetes binding does not take from its hook.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct BindingOptions {
+    pub(crate) queue: Option<String>,
+    pub(crate) allow_failure: Option<bool>,
+    pub(crate) is_readiness: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Writes what an attribute stands for.
 
+mod options;
 #[cfg(test)]
 mod tests;
 mod webhook;
@@ -23,6 +24,7 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
     let (ident, visibility) = (&function.sig.ident, &function.vis);
     let name = &declaration.name;
     let built = build(&declaration);
+    let options = options::build(&declaration);
     let mut line = to_json(&declaration).to_string();
     line.push('\n');
     let (length, bytes) = (line.len(), Literal::byte_string(line.as_bytes()));
@@ -39,6 +41,8 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
             fn declaration() -> ::barbless_sdk::declaration::HookDeclaration {
                 #built
             }
+
+            #options
 
             fn run(ctx: &mut ::barbless_sdk::Context) -> ::barbless_sdk::Result<()> {
                 #ident(ctx)
@@ -199,7 +203,7 @@ fn expect_shape(function: &ItemFn, arguments: usize, shape: &str) -> Result<()> 
 }
 
 fn build(declaration: &Declaration) -> TokenStream {
-    let Declaration { name, bindings, queue, allow_failure, rate_limit } = declaration;
+    let Declaration { name, bindings, queue, allow_failure, rate_limit, options: _ } = declaration;
     let bindings = bindings.iter().map(build_binding);
     let rate_limit = option(rate_limit.as_ref().map(|limit| {
         let (min_interval_ms, burst) = (limit.min_interval_ms, limit.burst);
@@ -353,7 +357,7 @@ fn to_json(declaration: &Declaration) -> Value {
             }
         })
         .collect();
-    json!({
+    let mut json = json!({
         "name": declaration.name,
         "bindings": bindings,
         "queue": declaration.queue,
@@ -361,7 +365,11 @@ fn to_json(declaration: &Declaration) -> Value {
         "rate-limit": declaration.rate_limit.as_ref().map(|limit| json!({
             "min-interval-ms": limit.min_interval_ms, "burst": limit.burst,
         })),
-    })
+    });
+    if let Some(fields) = json.as_object_mut().filter(|_| !declaration.options.is_empty()) {
+        fields.insert("binding-options".to_owned(), options::to_json(declaration));
+    }
+    json
 }
 
 fn kubernetes_to_json(binding: &Kubernetes) -> Value {

@@ -21,10 +21,12 @@ use proc_macro::TokenStream;
 /// | `before_all`, `after_all` | around a converge of all modules, with an order as above; for global hooks only |
 /// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | on a cron schedule: five fields, or six with seconds first |
 /// | `kubernetes(…)` | when cluster objects change |
+/// | `readiness` or `readiness(period_seconds = 15)` | after each apply and periodically; while it returns an error, the application is not ready |
 /// | `validating(…)`, `mutating(…)`, `conversion(…)` | when the API server calls the webhook; modules only |
 ///
 /// and options of the hook: `name = "…"` (default: the name of the function), `queue = "…"`, `allow_failure`,
-/// `rate_limit(min_interval_ms = 1000, burst = 3)`.
+/// `rate_limit(min_interval_ms = 1000, burst = 3)`. `queue` and `allow_failure` can also be set in `schedule(…)` and
+/// `kubernetes(…)`, for that binding only.
 ///
 /// In `kubernetes(…)`: `name`, `api_version` and `kind`, which are required; `names("a", "b")`; `labels("app" = "x",
 /// "tier" != "db", "zone" in ("a", "b"), "zone" not_in ("c"), "team" exists, "old" absent)`;

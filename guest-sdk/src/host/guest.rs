@@ -10,7 +10,9 @@ pub(crate) use crate::bindings::external::barbless::hooks::http::send as http_se
 pub(crate) use wit::clock::now_unix_ms;
 pub(crate) use wit::instance::current as instance;
 pub(crate) use wit::log::write as log;
-pub(crate) use wit::metrics::{counter_add, gauge_set, histogram_observe};
+pub(crate) use wit::metrics::{
+    counter_add, gauge_set, group_counter_add, group_expire, group_gauge_set, histogram_observe,
+};
 pub(crate) use wit::random::{bytes as random_bytes, next_u64};
 pub(crate) use wit::review::{request as review_request, respond};
 pub(crate) use wit::settings::get as settings_get;

@@ -9,6 +9,7 @@ use crate::bindings::hooks::barbless::hooks::snapshots::SnapshotError;
 use crate::bindings::hooks::barbless::hooks::values::ValuesError;
 use crate::context::Identity;
 use crate::log::Level;
+use crate::testing::MeasurementKind;
 use crate::testing::state::State;
 
 pub(crate) use crate::testing::state::{Collector, ItemHandle, SnapshotHandle};
@@ -77,6 +78,18 @@ pub(crate) fn counter_add(name: &str, value: f64, labels: &[(String, String)]) {
 
 pub(crate) fn gauge_set(name: &str, value: f64, labels: &[(String, String)]) {
     with(|state| state.gauge_set(name, value, labels));
+}
+
+pub(crate) fn group_counter_add(group: &str, name: &str, value: f64, labels: &[(String, String)]) {
+    with(|state| state.measure_in(group, MeasurementKind::CounterAdd, name, value, labels));
+}
+
+pub(crate) fn group_gauge_set(group: &str, name: &str, value: f64, labels: &[(String, String)]) {
+    with(|state| state.measure_in(group, MeasurementKind::GaugeSet, name, value, labels));
+}
+
+pub(crate) fn group_expire(group: &str) {
+    with(|state| state.metric_groups.insert(group.to_owned(), Vec::new()));
 }
 
 pub(crate) fn histogram_observe(name: &str, value: f64, labels: &[(String, String)]) {

@@ -32,6 +32,7 @@ pub(crate) struct State {
     pub(crate) operations: Vec<Operation>,
     pub(crate) logs: Vec<LogLine>,
     pub(crate) metrics: Vec<Measurement>,
+    pub(crate) metric_groups: BTreeMap<String, Vec<Measurement>>,
     pub(crate) request: Value,
     pub(crate) answers: Vec<crate::webhook::Answer>,
     pub(super) cluster: Vec<Value>,
@@ -144,6 +145,18 @@ impl State {
 
     pub(crate) fn histogram_observe(&mut self, name: &str, value: f64, labels: &[(String, String)]) {
         self.measure(MeasurementKind::HistogramObserve, name, value, labels);
+    }
+
+    pub(crate) fn measure_in(
+        &mut self,
+        group: &str,
+        kind: MeasurementKind,
+        name: &str,
+        value: f64,
+        labels: &[(String, String)],
+    ) {
+        let measurement = Measurement { kind, name: name.to_owned(), value, labels: labels.to_vec() };
+        self.metric_groups.entry(group.to_owned()).or_default().push(measurement);
     }
 
     fn measure(&mut self, kind: MeasurementKind, name: &str, value: f64, labels: &[(String, String)]) {

@@ -200,7 +200,7 @@ fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresourc
     let (api_version, kind) = match part {
         // Every kind has the same scale.
         Some(Subresource::Scale) => ("autoscaling/v1", "Scale"),
-        Some(Subresource::Status) | None => (api_version.as_str(), target.gvk.kind.as_str()),
+        Some(Subresource::Status | Subresource::Eviction) | None => (api_version.as_str(), target.gvk.kind.as_str()),
     };
     for (field, expected) in [("apiVersion", api_version), ("kind", kind)] {
         match map.get(field).and_then(Value::as_str) {
@@ -368,7 +368,7 @@ impl Work<'_> {
                 let Some(scale) = scale else { return self.missing() };
                 scale
             }
-            Some(Subresource::Status) | None => live.clone(),
+            Some(Subresource::Status | Subresource::Eviction) | None => live.clone(),
         };
         let after = match patch {
             Patch::Merge(patch) => patch::merge(before.clone(), patch),
@@ -424,7 +424,10 @@ impl Work<'_> {
     async fn delete(&self, propagation: barbless_domain::operation::Propagation) -> Outcome {
         let Some(live) = self.live().await? else { return Ok(Performed::of(OperationResult::Unchanged)) };
         let uid = metadata(&live, "uid");
-        let deleted = self.cluster.delete_in(&self.target(), propagation, uid).await?;
+        let deleted = match self.operation.is_eviction() {
+            true => self.cluster.evict_in(&self.target(), uid).await?,
+            false => self.cluster.delete_in(&self.target(), propagation, uid).await?,
+        };
         let result = if deleted { OperationResult::Done } else { OperationResult::Unchanged };
         Ok(Performed { result, before: Some(live), after: None })
     }

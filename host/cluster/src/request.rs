@@ -369,7 +369,24 @@ impl Cluster {
             ..DeleteParams::default()
         };
         let request = target.writes(ACTION)?.delete(&target.object.name, &params);
-        match self.send::<Value>(ACTION, target.object, request).await {
+        Self::was_removed(self.send(ACTION, target.object, request).await)
+    }
+
+    /// Evicts the Pod with this uid; false if there is no Pod.
+    pub(crate) async fn evict_in(&self, target: &Target<'_>, uid: Option<&str>) -> Result<bool, Error> {
+        const ACTION: &str = "evict";
+        let ObjectRef { namespace, name, .. } = target.object;
+        let eviction = serde_json::json!({
+            "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"namespace": namespace, "name": name},
+            "deleteOptions": {"preconditions": {"uid": uid}},
+        });
+        let body = Self::body(ACTION, target.object, &eviction)?;
+        let request = target.writes(ACTION)?.create_subresource("eviction", name, &PostParams::default(), body);
+        Self::was_removed(self.send(ACTION, target.object, request).await)
+    }
+
+    fn was_removed(response: Result<Value, Error>) -> Result<bool, Error> {
+        match response {
             Ok(_) => Ok(true),
             // Gone by an attempt that was not answered, or by somebody else: it is what was asked for, in any case.
             Err(error) if error.is_not_found() => Ok(error.is_in_doubt()),

@@ -67,6 +67,10 @@ pub(crate) fn is_watch(request: &Request<Body>) -> bool {
     request.uri().query().is_some_and(|query| query.split('&').any(|term| term == "watch=true"))
 }
 
+fn is_eviction(request: &http::request::Parts) -> bool {
+    request.method == http::Method::POST && request.uri.path().ends_with("/eviction")
+}
+
 async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Body>, BoxError> {
     if is_watch(&request) {
         return Ok(client.send(request).await?);
@@ -84,7 +88,9 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
         {
             doubt.0.store(true, Ordering::Relaxed);
         }
-        if meaning == Meaning::Answer || left == 0 {
+        // A PodDisruptionBudget refuses with 429, and can do so for hours.
+        let is_final = meaning == Meaning::Answer || (meaning == Meaning::Refused && is_eviction(&parts));
+        if is_final || left == 0 {
             return answer.map_err(Into::into);
         }
         left -= 1;

@@ -77,6 +77,7 @@ impl Written<'_> {
             Some(Subresource::Status) => {
                 is_changed(&part(found, "/status"), &part(self.before, "/status"), &part(self.after, "/status"))
             }
+            Some(Subresource::Eviction) => false,
             Some(Subresource::Scale) => part(found, "/spec/replicas") == part(self.after, "/spec/replicas"),
         };
         is_same && (is_written_by(found, manager) || self.is_removal_in(found))

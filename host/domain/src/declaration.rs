@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::grant::{Permission, Verb};
 use crate::hook::{
-    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelRequirement, LabelSelector,
-    Projection, RateLimit, ScheduleBinding, Stage, WatchEventType,
+    Binding, FailurePolicy, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelRequirement,
+    LabelSelector, Projection, QueuedBinding, RateLimit, ScheduleBinding, Stage, WatchEventType,
 };
 use crate::identity::{ApplicationId, Gvk};
 use crate::limits::{BINDINGS_PER_HOOK, BINDINGS_PER_PACKAGE, HOOKS_PER_PACKAGE, JQ_PROGRAM_BYTES};
@@ -152,6 +152,10 @@ impl Hooks {
         let bindings =
             self.iter().flat_map(|hook| hook.declaration.bindings.iter().map(move |binding| (hook, binding)));
         let misplaced = bindings.filter_map(|(hook, binding)| {
+            if owner.is_global() && hook.declaration.policy(binding).1 == FailurePolicy::NotReady {
+                let message = format!("hook '{}': readiness never runs: global hooks have no release", hook.name());
+                return Some(Problem::new("WrongStage", &hook.component, "", message).hint("move it to a module"));
+            }
             let Binding::Lifecycle { stage, .. } = binding else { return None };
             let (why, hint) = match (stage, owner.is_global()) {
                 (Stage::BeforeAll | Stage::AfterAll, false) => {
@@ -217,10 +221,12 @@ impl Hooks {
     /// Queues of schedules and events.
     #[must_use]
     pub fn queues(&self) -> BTreeSet<&str> {
-        let queued = self.hooks.values().filter(|hook| {
-            hook.declaration.bindings.iter().any(|it| matches!(it, Binding::Schedule(_) | Binding::Kubernetes(_)))
+        let queues = self.hooks.values().flat_map(|Hook { declaration, .. }| {
+            let bindings = declaration.bindings.iter();
+            let queued = bindings.filter(|it| matches!(it.plain(), Binding::Schedule(_) | Binding::Kubernetes(_)));
+            queued.map(|binding| declaration.policy(binding).0)
         });
-        queued.map(|hook| hook.declaration.queue.as_str()).collect()
+        queues.collect()
     }
 
     /// What the kubernetes bindings need to be allowed. Operations are known only when a hook has run.
@@ -329,7 +335,12 @@ impl Checker<'_> {
         let mut schedules = Vec::new();
         for (index, binding) in bindings.iter().enumerate() {
             let path = format!("bindings[{index}]");
+            if let Binding::Queued(queued) = binding {
+                self.queued(&path, queued, declaration.readiness());
+            }
+            let binding = binding.plain();
             let key = match binding {
+                Binding::Queued(_) => continue,
                 Binding::Lifecycle { stage, .. } => ("stage", stage.as_str()),
                 Binding::Schedule(schedule) => ("schedule", schedule.name.as_str()),
                 Binding::Kubernetes(kubernetes) => ("kubernetes binding", kubernetes.name.as_str()),
@@ -342,7 +353,7 @@ impl Checker<'_> {
                 self.report("DuplicateBinding", &path, message, None);
             }
             match binding {
-                Binding::Lifecycle { stage: _, order: _ } => {}
+                Binding::Lifecycle { .. } | Binding::Queued(_) => {}
                 Binding::Schedule(ScheduleBinding { name, crontab }) => {
                     self.name("schedule", &format!("{path}.name"), name);
                     if let Some(schedule) = self.crontab(&format!("{path}.crontab"), crontab) {
@@ -355,6 +366,19 @@ impl Checker<'_> {
             }
         }
         schedules
+    }
+
+    fn queued(&mut self, path: &str, queued: &QueuedBinding, readiness: Option<&str>) {
+        self.queue(&format!("{path}.queue"), &queued.queue);
+        let why = match (&queued.binding, queued.on_failure) {
+            (Binding::Schedule(it), FailurePolicy::NotReady) if Some(it.name.as_str()) != readiness => {
+                "a hook can have only one readiness binding"
+            }
+            (Binding::Kubernetes(_), FailurePolicy::NotReady) => "only a schedule can decide readiness",
+            (Binding::Schedule(_) | Binding::Kubernetes(_), _) => return,
+            _ => "only schedule and kubernetes bindings have a queue",
+        };
+        self.report("BadValue", path, why, None);
     }
 
     fn queue(&mut self, path: &str, queue: &str) {

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use crate::hook::KubernetesBinding;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
-use crate::operation::{Action, Operation};
+use crate::operation::{Action, Operation, Subresource};
 
 mod kinds;
 pub mod needs;
@@ -539,9 +539,9 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
     if let Some(why) = bad_name(&target.name) {
         return deny("BadOperation", operation, why, "use a valid object name");
     }
-    if operation.subresource.is_some()
-        && matches!(operation.action, Action::Create { .. } | Action::CreateIfNotExists { .. } | Action::Delete { .. })
-    {
+    let takes_none =
+        matches!(operation.action, Action::Create { .. } | Action::CreateIfNotExists { .. } | Action::Delete { .. });
+    if operation.subresource.is_some_and(|it| takes_none || it == Subresource::Eviction) && !operation.is_eviction() {
         return deny("BadOperation", operation, "a subresource can only be patched or applied", "omit the subresource");
     }
     for &verb in verbs_of(&operation.action) {

@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::run::SnapshotItem;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
+mod policy;
+
+pub use policy::{FailurePolicy, QueuedBinding, READINESS};
+
 /// Queue of a hook that names none.
 pub const DEFAULT_QUEUE: &str = "main";
 
@@ -106,6 +110,8 @@ pub enum Binding {
     Mutating(AdmissionBinding),
     /// When the API server needs custom resources in another version.
     Conversion(ConversionBinding),
+    /// A schedule or kubernetes binding with its own queue and failure policy.
+    Queued(Box<QueuedBinding>),
 }
 
 impl Binding {
@@ -116,7 +122,7 @@ impl Binding {
             Self::Validating(binding) => Some((WebhookKind::Validating, &binding.name)),
             Self::Mutating(binding) => Some((WebhookKind::Mutating, &binding.name)),
             Self::Conversion(binding) => Some((WebhookKind::Conversion, &binding.name)),
-            Self::Lifecycle { .. } | Self::Schedule(_) | Self::Kubernetes(_) => None,
+            Self::Lifecycle { .. } | Self::Schedule(_) | Self::Kubernetes(_) | Self::Queued(_) => None,
         }
     }
 }
@@ -305,7 +311,7 @@ impl HookDeclaration {
 
     /// Its kubernetes bindings.
     pub fn kubernetes(&self) -> impl Iterator<Item = &KubernetesBinding> {
-        self.bindings.iter().filter_map(|binding| match binding {
+        self.bindings.iter().filter_map(|binding| match binding.plain() {
             Binding::Kubernetes(kubernetes) => Some(kubernetes),
             _ => None,
         })
@@ -330,7 +336,7 @@ impl HookDeclaration {
 
     /// Its schedules.
     pub fn schedules(&self) -> impl Iterator<Item = &ScheduleBinding> {
-        self.bindings.iter().filter_map(|binding| match binding {
+        self.bindings.iter().filter_map(|binding| match binding.plain() {
             Binding::Schedule(schedule) => Some(schedule),
             _ => None,
         })

@@ -1,7 +1,8 @@
 //! What is measured: what runs of hooks say of themselves, and what hooks measure.
 //!
 //! Pure numbers. The life of a series is written out: counters and histograms of a hook grow from run to run, a gauge is
-//! there as long as the last run of its hook set it, and everything of an application goes with it. Names, labels and
+//! there as long as the last run of its hook set it, and everything of an application goes with it. A series in
+//! a group stays until a run expires the group, or writes to the group without it. Names, labels and
 //! numbers of series are bounded, whatever packages do: what is too much is left out and counted. No two metrics of one
 //! page are written under one name.
 
@@ -246,7 +247,7 @@ impl Metrics {
         &self,
     ) -> impl Iterator<Item = (&str, MetricKind, impl Iterator<Item = Shown<'_, Vec<(&str, &str)>>>)> {
         self.hooks.families.iter().map(|(name, family)| {
-            let series = family.series.iter().map(|(key, value)| Shown { labels: key.labels(), value });
+            let series = family.series.iter().map(|(key, it)| Shown { labels: key.labels(), value: &it.value });
             (name.as_str(), family.kind, series)
         })
     }
@@ -281,7 +282,13 @@ struct HookMetrics {
 #[derive(Debug, Clone)]
 struct Family {
     kind: MetricKind,
-    series: BTreeMap<Key, Value>,
+    series: BTreeMap<Key, Series>,
+}
+
+#[derive(Debug, Clone)]
+struct Series {
+    value: Value,
+    group: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -292,6 +299,15 @@ struct Key {
 }
 
 impl Key {
+    fn of(application: &str, hook: &str, measurement: &Measurement) -> Self {
+        let mut own = Vec::from_iter(measurement.exported_labels().map(|(label, value)| {
+            let reserved = RESERVED.contains(&label.as_str());
+            (if reserved { format!("exported_{label}") } else { label.clone() }, value.clone())
+        }));
+        own.sort_unstable();
+        Self { application: application.to_owned(), hook: hook.to_owned(), own }
+    }
+
     fn labels(&self) -> Vec<(&str, &str)> {
         let first = [("application", self.application.as_str()), ("hook", self.hook.as_str())];
         let own = self.own.iter().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -305,51 +321,40 @@ const RESERVED: [&str; 6] = ["application", "hook", "le", "quantile", "job", "in
 impl HookMetrics {
     /// Takes what one run measured; how many measurements were left out.
     fn take(&mut self, application: &str, package: &str, hook: &str, measured: &[Measurement]) -> u64 {
-        let mut dropped = 0_u64;
-        let mut set = BTreeSet::new();
-        for measurement in measured {
-            let name = name_of(package, measurement);
-            let mut own: Vec<(String, String)> = measurement
-                .labels
-                .iter()
-                .map(|(label, value)| {
-                    let reserved = RESERVED.contains(&label.as_str());
-                    (if reserved { format!("exported_{label}") } else { label.clone() }, value.clone())
-                })
-                .collect();
-            own.sort_unstable();
-            let twice = own.windows(2).any(|pair| matches!(pair, [(a, _), (b, _)] if a == b));
-            let key = Key { application: application.to_owned(), hook: hook.to_owned(), own };
-            if measurement.kind == MetricKind::Gauge {
-                set.insert((name.clone(), key.clone()));
-            }
-            let series = if twice { None } else { self.series(&name, measurement.kind, key) };
-            match series {
-                Some(Value::Counter(sum)) => *sum = add(*sum, measurement.value),
-                Some(Value::Gauge(value)) => *value = measurement.value,
-                Some(Value::Histogram(values)) => values.observe(measurement.value),
-                None => dropped = dropped.saturating_add(1),
-            }
+        let (expiries, samples): (Vec<_>, Vec<_>) = measured.iter().partition(|it| it.is_expiry());
+        let samples =
+            Vec::from_iter(samples.into_iter().map(|it| (name_of(package, it), Key::of(application, hook, it), it)));
+        let expired = BTreeSet::from_iter(expiries.iter().filter_map(|it| it.group()));
+        let groups = BTreeSet::from_iter(measured.iter().filter_map(Measurement::group));
+        let written = BTreeSet::from_iter(samples.iter().map(|(name, key, _)| (name.as_str(), key)));
+        // First, so that the series which end leave room for new ones.
+        if self.counts.get(application).is_some_and(|hooks| hooks.contains_key(hook)) {
+            self.retain_series(|name, key, series| match series.group.as_deref() {
+                _ if key.application != application || key.hook != hook => true,
+                Some(group) if expired.contains(group) => false,
+                Some(group) => !groups.contains(group) || written.contains(&(name, key)),
+                None => series.value.kind() != MetricKind::Gauge || written.contains(&(name, key)),
+            });
         }
-        // A gauge says how things are; what the last run did not say is not known to be so any more.
-        let over: Vec<(String, Key)> = self
-            .families
-            .iter()
-            .filter(|(_, family)| family.kind == MetricKind::Gauge)
-            .flat_map(|(name, family)| family.series.keys().map(move |key| (name, key)))
-            .filter(|(_, key)| key.application == application && key.hook == hook)
-            .map(|(name, key)| (name.clone(), key.clone()))
-            .filter(|known| !set.contains(known))
-            .collect();
-        if !over.is_empty() {
-            let over: BTreeSet<(String, Key)> = over.into_iter().collect();
-            self.retain_named(|name, key| !over.contains(&(name.to_owned(), key.clone())));
+        let mut dropped = 0_u64;
+        for (name, key, measurement) in samples {
+            let twice = key.own.windows(2).any(|pair| matches!(pair, [(a, _), (b, _)] if a == b));
+            let Some(series) = (if twice { None } else { self.series(&name, measurement.kind, key) }) else {
+                dropped = dropped.saturating_add(1);
+                continue;
+            };
+            series.group = measurement.group().map(str::to_owned);
+            match &mut series.value {
+                Value::Counter(sum) => *sum = add(*sum, measurement.value),
+                Value::Gauge(value) => *value = measurement.value,
+                Value::Histogram(values) => values.observe(measurement.value),
+            }
         }
         dropped
     }
 
     /// The series, made if there is room for it.
-    fn series(&mut self, name: &str, kind: MetricKind, key: Key) -> Option<&mut Value> {
+    fn series(&mut self, name: &str, kind: MetricKind, key: Key) -> Option<&mut Series> {
         let family = self.families.get(name);
         if family.is_some_and(|family| family.kind != kind) {
             return None;
@@ -374,22 +379,25 @@ impl HookMetrics {
             *count = count.saturating_add(1);
         }
         let family = self.families.entry(name.to_owned()).or_insert_with(|| Family { kind, series: BTreeMap::new() });
-        Some(family.series.entry(key).or_insert_with(|| match kind {
-            MetricKind::Counter => Value::Counter(0.0),
-            MetricKind::Gauge => Value::Gauge(0.0),
-            MetricKind::Histogram => Value::Histogram(Distribution::new(OBSERVED)),
+        Some(family.series.entry(key).or_insert_with(|| {
+            let value = match kind {
+                MetricKind::Counter => Value::Counter(0.0),
+                MetricKind::Gauge => Value::Gauge(0.0),
+                MetricKind::Histogram => Value::Histogram(Distribution::new(OBSERVED)),
+            };
+            Series { value, group: None }
         }))
     }
 
     fn retain(&mut self, keep: impl Fn(&Key) -> bool) {
-        self.retain_named(|_, key| keep(key));
+        self.retain_series(|_, key, _| keep(key));
     }
 
-    fn retain_named(&mut self, keep: impl Fn(&str, &Key) -> bool) {
+    fn retain_series(&mut self, keep: impl Fn(&str, &Key, &Series) -> bool) {
         let counts = &mut self.counts;
         self.families.retain(|name, family| {
-            family.series.retain(|key, _| {
-                let stays = keep(name, key);
+            family.series.retain(|key, series| {
+                let stays = keep(name, key, series);
                 let hooks = counts.get_mut(&key.application).filter(|_| !stays);
                 if let Some(count) = hooks.and_then(|hooks| hooks.get_mut(&key.hook)) {
                     *count = count.saturating_sub(1);

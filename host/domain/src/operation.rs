@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::identity::ObjectRef;
 use crate::limits::TIMEOUT_NAMES;
 
+mod eviction;
 mod failure;
 
 pub use failure::AfterFailure;
@@ -20,6 +21,8 @@ pub enum Subresource {
     Status,
     /// `scale`
     Scale,
+    /// `eviction`, with a deletion of a Pod: PodDisruptionBudgets can refuse it.
+    Eviction,
 }
 
 impl Subresource {
@@ -29,6 +32,7 @@ impl Subresource {
         match self {
             Self::Status => "status",
             Self::Scale => "scale",
+            Self::Eviction => "eviction",
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::identity::ApplicationId;
 use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::release::tracking::Tracking;
-use crate::status::{Facts, Status};
+use crate::status::{Facts, Probe, Status};
 
 mod acts;
 mod answers;
@@ -30,6 +30,7 @@ mod freeze;
 mod hooks;
 pub mod inspect;
 mod operations;
+mod readiness;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -344,7 +345,7 @@ impl App {
         let same_wish = self.desired.as_ref().is_some_and(|it| it.recorded.generation == it.generation);
         let on_its_way = match self.lifecycle.head() {
             Some(head) => head.failure.is_none(),
-            None => self.facts.awaits_health(),
+            None => self.facts.awaits_health() || self.facts.probes.values().any(|it| *it == Probe::Pending),
         };
         same_wish
             && on_its_way

@@ -460,8 +460,37 @@ pub struct Measurement {
     pub kind: MetricKind,
     /// The value.
     pub value: f64,
-    /// Labels, sorted by name.
+    /// Labels, sorted by name. [`Measurement::GROUP_LABEL`] is among them if the series is in a group.
     pub labels: Vec<(String, String)>,
+}
+
+impl Measurement {
+    /// Holds the group of a series, and is not exported. A hook cannot set labels that start with two underscores.
+    pub const GROUP_LABEL: &str = "__group";
+
+    /// The request to delete all series of a group. It has no name.
+    #[must_use]
+    pub fn expiry(group: &str) -> Self {
+        let labels = vec![(Self::GROUP_LABEL.to_owned(), group.to_owned())];
+        Self { name: String::new(), kind: MetricKind::Gauge, value: 0.0, labels }
+    }
+
+    /// Whether it was made by [`Measurement::expiry`].
+    #[must_use]
+    pub fn is_expiry(&self) -> bool {
+        self.name.is_empty()
+    }
+
+    /// Its group.
+    #[must_use]
+    pub fn group(&self) -> Option<&str> {
+        self.labels.iter().find(|(name, _)| name == Self::GROUP_LABEL).map(|(_, group)| group.as_str())
+    }
+
+    /// Its labels without the group.
+    pub fn exported_labels(&self) -> impl Iterator<Item = &(String, String)> {
+        self.labels.iter().filter(|(name, _)| name != Self::GROUP_LABEL)
+    }
 }
 
 /// Kind of a metric.

@@ -29,6 +29,7 @@ mod tests;
 
 pub use activity::{Activity, Milestone};
 pub use facts::Facts;
+pub(crate) use facts::Probe;
 
 /// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
 pub const HELD_UP_BY: &str = "blocked by ";
@@ -416,7 +417,8 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
         push("UpdateInstalled", None);
     }
     push("Scaled", scaled.clone());
-    push("Ready", blocking.clone().or_else(|| scaled.clone()));
+    let unready = facts.unready().map(|it| (it.status, it.reason.to_owned(), it.message));
+    push("Ready", blocking.clone().or_else(|| scaled.clone()).or(unready));
     let maintained = facts.maintained.then(|| {
         ("False", "NoResourceReconciliation".to_owned(), format!("the {} is in maintenance", app.id().noun()))
     });
@@ -485,6 +487,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     }
     match facts.unhealthy() {
         _ if facts.manifests != Condition::True => make("Updating", progress(app), None),
+        Some(Unhealthy { reason: facts::WAIT_FOR_READINESS, message, .. }) => make("Updating", message, None),
         Some(Unhealthy { message, tip, .. }) => make("Degraded", message, tip),
         None => match &facts.held {
             Some(version) => make(

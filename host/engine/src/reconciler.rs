@@ -417,6 +417,7 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     let prepares = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::Configure { .. });
     let token = stop.token.clone();
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
+    let is_probe = hooks::is_readiness_probe(&context, &effect);
     let begun = Instant::now();
     let work = tokio::spawn(act_if_approved(Arc::clone(&context), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
@@ -424,6 +425,8 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
     });
     match &answer {
+        // Not being ready is a state, which the status reports.
+        Answer::Failed(_) if is_probe => {}
         Answer::Failed(failure) | Answer::Refused(failure) => {
             crate::spans::fail(&tracing::Span::current(), &failure.reason);
             context.notice(Notice::Failed { what, failure: failure.clone() });

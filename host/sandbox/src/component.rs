@@ -12,6 +12,7 @@ use tokio::sync::OnceCell;
 use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 
+use crate::binding_options;
 use crate::capability;
 use crate::compile::ComponentCompiler;
 use crate::config::Config;
@@ -305,8 +306,19 @@ impl Sandbox {
                     })
                 } else if loaded.worlds.contains(&World::Hooks) {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
-                    let hooks = machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await;
-                    hooks.map(|hooks| Ok(hooks.into_iter().map(contract::declaration).collect()))
+                    let options = export(&loaded.compiled, binding_options::INTERFACE, "describe")
+                        .map(|at| instance.get_typed_func::<(), binding_options::Results>(&mut store, at))
+                        .transpose()
+                        .map_err(|error| misfit(&error))?;
+                    let describe = async {
+                        let hooks = component.barbless_hooks_hooks().call_describe(&mut store).await?;
+                        let hooks = hooks.into_iter().map(contract::declaration).collect();
+                        Ok(match options {
+                            Some(options) => binding_options::apply(hooks, options.call_async(&mut store, ()).await?),
+                            None => Ok(hooks),
+                        })
+                    };
+                    machine.drive(&clock, describe).await
                 } else {
                     Ok(Ok(Vec::new()))
                 }
@@ -342,14 +354,16 @@ impl Component {
     }
 }
 
-fn exports(component: &wasmtime::component::Component) -> Exports {
+fn export(component: &wasmtime::component::Component, interface: &str, function: &str) -> Option<ComponentExportIndex> {
     let (major, minor, patch) = contract::VERSION;
-    let find = |interface: &str, function: &str| {
-        // wasmtime also finds the exports of earlier patch versions.
-        let name = format!("{}/{interface}@{major}.{minor}.{patch}", contract::PACKAGE);
-        let instance = component.get_export_index(None, &name)?;
-        component.get_export_index(Some(&instance), function)
-    };
+    // wasmtime also finds the exports of earlier patch versions.
+    let name = format!("{}/{interface}@{major}.{minor}.{patch}", contract::PACKAGE);
+    let instance = component.get_export_index(None, &name)?;
+    component.get_export_index(Some(&instance), function)
+}
+
+fn exports(component: &wasmtime::component::Component) -> Exports {
+    let find = |interface, function| export(component, interface, function);
     Exports {
         run: find(World::Hooks.as_str(), "run"),
         process_config: find(process::INTERFACE, "config"),

@@ -12,6 +12,7 @@ pub mod config;
 pub mod error;
 pub mod jq;
 
+mod binding_options;
 mod capability;
 mod compile;
 mod component;

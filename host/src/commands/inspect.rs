@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Interface;
-use barbless_domain::hook::{Binding, HookDeclaration, LabelOperator, LabelSelector};
+use barbless_domain::hook::{Binding, FailurePolicy, HookDeclaration, LabelOperator, LabelSelector};
 use barbless_domain::limits::{GuestLimits, LimitOverrides};
 use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::jq::Filters;
@@ -182,7 +182,7 @@ fn hooks(hooks: &[HookDeclaration]) -> comfy_table::Table {
             let first = index == 0;
             table.add_row([
                 if first { hook.name.clone() } else { String::new() },
-                if first { hook.queue.clone() } else { String::new() },
+                if first || binding != binding.plain() { hook.policy(binding).0.to_owned() } else { String::new() },
                 kind,
                 what,
             ]);
@@ -205,6 +205,10 @@ fn selector_text(selector: &LabelSelector) -> String {
 
 fn describe(binding: &Binding) -> (String, String) {
     match binding {
+        Binding::Queued(queued) => match (describe(&queued.binding), queued.on_failure) {
+            ((_, what), FailurePolicy::NotReady) => ("readiness".to_owned(), what),
+            (described, _) => described,
+        },
         Binding::Lifecycle { stage, order } => (stage.as_str().to_owned(), format!("order {order}")),
         Binding::Schedule(schedule) => ("schedule".to_owned(), format!("{}: {}", schedule.name, schedule.crontab)),
         Binding::Kubernetes(kubernetes) => {

@@ -541,6 +541,6 @@ fn rendered_last<'a>(last: &'a Record, target: &ObjectRef) -> Option<&'a Value> 
 fn part_of(operation: &Operation, object: &Value) -> Value {
     match operation.subresource {
         Some(Subresource::Status) => object.get("status").cloned().unwrap_or_default(),
-        Some(Subresource::Scale) | None => difference::without_traces(object),
+        Some(Subresource::Scale | Subresource::Eviction) | None => difference::without_traces(object),
     }
 }

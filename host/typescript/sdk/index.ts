@@ -43,6 +43,8 @@ type Stage = "onStartup" | "beforeHelm" | "afterHelm" | "beforeDeleteHelm" | "af
 export interface Bindings extends Partial<Record<Stage, number>> {
   schedule?: (Queued & { crontab: string })[];
   kubernetes?: KubernetesBinding[];
+  /** Runs after each apply and periodically. While the hook throws, the application is not ready. */
+  readiness?: { periodSeconds?: number };
 }
 
 export interface PatchOptions {
@@ -82,7 +84,10 @@ export interface Context<Settings> {
   /** The results of the binding's jqFilter or, without one, the objects. */
   snapshot<T = KubernetesObject>(binding: string): T[];
   patches: Patches;
-  metrics: Record<"add" | "set" | "observe", (name: string, value: number, labels?: Labels) => void>;
+  /** The series of a group stay until a run expires the group, or writes to the group without them. */
+  metrics: Record<"add" | "set" | "observe", (name: string, value: number, labels?: Labels, group?: string) => void> & {
+    expire(group: string): void;
+  };
   log: Record<"debug" | "info" | "warn" | "error", (message: string, fields?: Record<string, unknown>) => void>;
 }
 

@@ -67,7 +67,9 @@ function contextOf(request: Request, outputs: Outputs): Context<never> {
   // A module's own values are below its key, next to `global`. Hooks see them at the root, as in Rust.
   const key = environment.MODULE_NAME === undefined ? undefined : Object.keys(settings)[0];
   const own = key === undefined ? values : { ...(values[key] as Tree), ...(key !== "global" && { global: values.global }) };
-  const measure = (action: string) => (name: string, value: number, labels?: Labels) => void outputs.metrics.push({ action, name, value, labels });
+  const measure = (action: string) => (name: string, value: number, labels?: Labels, group?: string) =>
+    void outputs.metrics.push({ action, name, value, labels, group });
+  const expire = (group: string) => void outputs.metrics.push({ action: "expire", group });
   const log = (level: string) => (message: string, fields: Tree = {}) =>
     write(level, message, Object.entries(fields).map(([name, value]) => [name, typeof value === "string" ? value : String(JSON.stringify(value))]));
   return {
@@ -81,7 +83,7 @@ function contextOf(request: Request, outputs: Outputs): Context<never> {
       return (snapshot.filterResults || snapshot.objects).split("\n").slice(0, -1).map((line) => JSON.parse(line));
     },
     patches: patchesOf(outputs.operations),
-    metrics: { add: measure("add"), set: measure("set"), observe: measure("observe") },
+    metrics: { add: measure("add"), set: measure("set"), observe: measure("observe"), expire },
     log: { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") },
   };
 }

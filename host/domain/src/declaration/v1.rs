@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Checker, ComponentDeclarations, Place, shown};
-use crate::hook::{Binding, DEFAULT_QUEUE, HookDeclaration, RateLimit, ScheduleBinding, Stage};
+use crate::hook::{Binding, DEFAULT_QUEUE, FailurePolicy, HookDeclaration, RateLimit, ScheduleBinding, Stage};
 use crate::limits::{BINDINGS_PER_HOOK, HOOKS_PER_PACKAGE};
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader};
@@ -41,9 +41,9 @@ pub struct Configuration {
     pub file: String,
     /// Why the hook runs: stages, then schedules, then kubernetes bindings, each in the order of the text.
     pub bindings: Vec<Binding>,
-    /// Queue of its schedule and kubernetes runs.
+    /// Queue of the first schedule or kubernetes binding. Bindings that differ are [`Binding::Queued`].
     pub queue: String,
-    /// A failing schedule or kubernetes run is dropped in place of being repeated.
+    /// `allowFailure` of that binding.
     pub allow_failure: bool,
     /// How often it may run.
     pub rate_limit: Option<RateLimit>,
@@ -177,13 +177,8 @@ struct Parser<'a> {
     policies: Vec<Policy>,
 }
 
-/// What a schedule or kubernetes binding says that our hooks have once. Pointers are those of the key, or of the binding
-/// that lacks it.
-struct Policy {
-    binding: String,
-    queue: (String, String),
-    allow_failure: (String, bool),
-}
+/// The queue and `allowFailure` of a binding.
+type Policy = (String, bool);
 
 impl<'a> Parser<'a> {
     fn report(&mut self, reason: &str, pointer: &str, message: impl Into<String>, hint: Option<&str>) {
@@ -196,7 +191,7 @@ impl<'a> Parser<'a> {
     }
 
     fn configuration(&mut self) -> Option<Configuration> {
-        const KNOWN: [&str; 14] = [
+        const KNOWN: [&str; 15] = [
             "configVersion",
             "settings",
             "onStartup",
@@ -207,6 +202,7 @@ impl<'a> Parser<'a> {
             "beforeAll",
             "afterAll",
             "schedule",
+            "readiness",
             "kubernetes",
             "kubernetesValidating",
             "kubernetesMutating",
@@ -247,17 +243,20 @@ impl<'a> Parser<'a> {
         }
         let snapshots = self.names(&kubernetes, "kubernetes");
         for (node, name) in schedules.iter().zip(self.names(&schedules, "schedule")) {
-            bindings.extend(self.schedule(node, name, &snapshots).map(Binding::Schedule));
+            let binding = self.schedule(node, name, &snapshots).map(Binding::Schedule);
+            bindings.extend(binding.map(|it| self.with_policy(it)));
         }
         for (node, name) in kubernetes.iter().zip(&snapshots) {
-            bindings.extend(self.kubernetes(node, name, &snapshots).map(Binding::Kubernetes));
+            let binding = self.kubernetes(node, name, &snapshots).map(Binding::Kubernetes);
+            bindings.extend(binding.map(|it| self.with_policy(it)));
         }
+        bindings.extend(self.member(&root, "readiness").and_then(|node| self.readiness(&node)));
         bindings.extend(self.webhooks(&root, &snapshots));
         if bindings.is_empty() && self.reader.problems.is_empty() {
             let hint = Some("bind it with onStartup, beforeHelm, afterHelm, schedule, kubernetes, …");
             self.report("NoBindings", "", "the hook would never run: there is no binding", hint);
         }
-        let (queue, allow_failure) = self.policy();
+        let (queue, allow_failure) = self.policies.first().cloned().unwrap_or((DEFAULT_QUEUE.to_owned(), false));
         let (namespaces, filters) = (std::mem::take(&mut self.namespaces), std::mem::take(&mut self.filters));
         let file = document.file.clone();
         Some(Configuration { file, bindings, queue, allow_failure, rate_limit, namespaces, filters })
@@ -437,16 +436,9 @@ impl<'a> Parser<'a> {
         }
         let (group, includes) = self.group_and_includes(node, snapshots);
         let allow_failure = self.flag_member(node, "allowFailure");
-        let pointer_of = |key: &str, there: bool| match there {
-            true => join(&node.pointer, key),
-            false => node.pointer.clone(),
-        };
         let has_queue = queue.is_some();
-        self.policies.push(Policy {
-            binding: dotted(&node.pointer),
-            queue: (pointer_of("queue", has_queue), queue.map_or(DEFAULT_QUEUE, |(_, queue)| queue).to_owned()),
-            allow_failure: (pointer_of("allowFailure", allow_failure.is_some()), allow_failure.unwrap_or_default()),
-        });
+        let queue = queue.map_or(DEFAULT_QUEUE, |(_, queue)| queue);
+        self.policies.push((queue.to_owned(), allow_failure.unwrap_or_default()));
         Common { group, includes, has_queue }
     }
 
@@ -468,24 +460,24 @@ impl<'a> Parser<'a> {
         (group, includes)
     }
 
-    /// The queue and the policy of all bindings.
-    fn policy(&mut self) -> (String, bool) {
-        let mut policies = std::mem::take(&mut self.policies).into_iter();
-        let Some(first) = policies.next() else { return (DEFAULT_QUEUE.to_owned(), false) };
-        for other in policies {
-            if other.queue.1 != first.queue.1 {
-                let (mine, own, place) = (shown(&other.queue.1), shown(&first.queue.1), &first.binding);
-                let message = format!("its queue is '{mine}', but {place} uses '{own}': a hook has one queue");
-                self.report("QueuesDiffer", &other.queue.0, message, Some("split the hook into one for each queue"));
-            }
-            if other.allow_failure.1 != first.allow_failure.1 {
-                let (mine, own, place) = (other.allow_failure.1, first.allow_failure.1, &first.binding);
-                let message = format!("allowFailure is {mine}, but {own} in {place}: a hook has one failure policy");
-                let hint = Some("split the hook into one that may fail and one that may not");
-                self.report("FailurePoliciesDiffer", &other.allow_failure.0, message, hint);
-            }
+    /// Attaches its policy to the binding that was read last, unless it is the policy of the hook.
+    fn with_policy(&self, binding: Binding) -> Binding {
+        match self.policies.last().filter(|own| Some(*own) != self.policies.first()) {
+            Some((queue, allow_failure)) => binding.queued(queue, FailurePolicy::allowing(*allow_failure)),
+            None => binding,
         }
-        (first.queue.1, first.allow_failure.1)
+    }
+
+    fn readiness(&mut self, node: &At<'a>) -> Option<Binding> {
+        if !self.reader.object(node, &["periodSeconds"]) {
+            return None;
+        }
+        let Some(period) = self.member(node, "periodSeconds") else { return Some(Binding::readiness(15)) };
+        let seconds = u32::try_from(self.whole(&period)?).ok().filter(|it| (1..=3600).contains(it));
+        if seconds.is_none() {
+            self.report("BadValue", &period.pointer, "must be between 1 and 3600", None);
+        }
+        seconds.map(Binding::readiness)
     }
 }
 

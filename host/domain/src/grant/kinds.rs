@@ -26,7 +26,7 @@ pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'stat
         "authorization.k8s.io" => Some("the kind reviews the host's RBAC permissions"),
         _ if is("List") => Some("a List is not supported: use one operation per object"),
         "" if is("Binding") => Some("the kind bypasses a subresource"),
-        "policy" if is("Eviction") => Some("the kind bypasses a subresource"),
+        "policy" if is("Eviction") => Some("an Eviction can only be created, and only by a hook"),
         _ => None,
     }
 }

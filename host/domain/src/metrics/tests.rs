@@ -126,3 +126,22 @@ fn a_sum_stays_a_number() {
     metrics.take("demo.a", "p", "h", &[counter("m", f64::MAX)]);
     assert_eq!(shown(&metrics), [format!("hook_p_m{{application=demo.a,hook=h}} {}", f64::MAX)]);
 }
+
+#[test]
+fn a_group_stays_until_a_run_writes_to_it_or_expires_it() {
+    let in_group = |name, kind, value| measured(name, kind, value, &[(Measurement::GROUP_LABEL, "g")]);
+    let (level, seen) = (in_group("level", MetricKind::Gauge, 1.0), in_group("seen", MetricKind::Counter, 2.0));
+    let mut metrics = HookMetrics::default();
+    metrics.take("demo.a", "p", "other", std::slice::from_ref(&level));
+    let mut after = |run: &[Measurement]| {
+        assert_eq!(metrics.take("demo.a", "p", "h", run), 0);
+        let (own, others): (Vec<_>, Vec<_>) = shown(&metrics).into_iter().partition(|it| it.contains("hook=h}"));
+        assert_eq!(others, ["hook_p_level{application=demo.a,hook=other} 1"]);
+        own.join(", ").replace("{application=demo.a,hook=h}", "").replace("hook_p_", "")
+    };
+    assert_eq!(after(&[level, seen.clone(), gauge("plain", 3.0)]), "level 1, plain 3, seen 2");
+    assert_eq!(after(&[Measurement::expiry("another")]), "level 1, seen 2");
+    assert_eq!(after(std::slice::from_ref(&seen)), "seen 4");
+    assert_eq!(after(&[Measurement::expiry("g"), seen]), "seen 2");
+    assert_eq!(after(&[Measurement::expiry("g")]), "");
+}

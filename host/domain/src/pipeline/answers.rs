@@ -370,6 +370,7 @@ impl App {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();
                 let maintenance = self.maintenance();
                 self.facts.ran(version, maintenance);
+                self.probe_readiness(now);
                 self.plan_drift_check(now);
             }
             Task::Disable(_) => {

@@ -7,9 +7,10 @@ use super::answers::failure_of;
 use super::task::{HookTask, Task};
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
-use crate::hook::{Change, HookDeclaration, RateLimit, Trigger};
+use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
 use crate::queue::{Entry, OnFailure, Queue, Time};
+use crate::status::Condition;
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = "BindingNotSynchronised";
@@ -49,11 +50,16 @@ impl App {
             return;
         }
         let Some(declaration) = self.declaration(hook) else { return };
-        let queue = declaration.queue.clone();
+        // Readiness is not probed before the first apply.
+        if declaration.on_failure(&trigger) == FailurePolicy::NotReady && !self.facts.probes.contains_key(hook) {
+            return;
+        }
         let Some(trigger) = self.without_awaited(hook, trigger) else { return };
         let collects = matches!(trigger, Trigger::Events(_));
         let start = if collects { now.after(limits::EVENT_DEBOUNCE) } else { now };
-        self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
+        for (queue, trigger) in declaration.by_queue(trigger) {
+            self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
+        }
     }
 
     /// Leaves out what a synchronization run that has not begun will see; nothing if that is all.
@@ -222,6 +228,9 @@ impl App {
         }
         self.hooks.retain(|_, queue| !queue.is_empty());
         self.facts.failing_hooks.retain(|hook, _| !skipped.contains(hook));
+        if self.facts.manifests == Condition::True {
+            self.probe_readiness(now);
+        }
         let again: Vec<String> = self.missed.iter().filter(|hook| !skipped.contains(hook)).cloned().collect();
         for hook in again {
             self.missed.remove(&hook);
@@ -283,9 +292,7 @@ impl App {
                     .collect()
             };
             let (waited, later) = (names(true), names(false));
-            // One run for each hook; if one of its bindings is waited for, all are.
-            let awaited = !waited.is_empty();
-            let bindings: Vec<String> = waited.into_iter().chain(later).collect();
+            let bindings = [waited.as_slice(), &later].concat();
             if bindings.is_empty() {
                 continue;
             }
@@ -293,9 +300,13 @@ impl App {
                 self.missed.insert(hook.name.clone());
                 continue;
             }
-            let queue = if awaited { format!("{}/sync", hook.queue) } else { hook.queue.clone() };
-            let task = HookTask { hook: hook.name.clone(), trigger: Trigger::Synchronization(bindings), awaited };
-            self.enqueue_hook(queue, task, now);
+            // One run for each queue of a hook; if one of its bindings is waited for, all are.
+            for (queue, trigger) in hook.by_queue(Trigger::Synchronization(bindings)) {
+                let awaited =
+                    matches!(&trigger, Trigger::Synchronization(names) if names.iter().any(|it| waited.contains(it)));
+                let queue = if awaited { format!("{queue}/sync") } else { queue };
+                self.enqueue_hook(queue, HookTask { hook: hook.name.clone(), trigger, awaited }, now);
+            }
         }
     }
 
@@ -308,6 +319,10 @@ impl App {
         let trigger = head.task.trigger.clone();
         let dropped = head.cancelled;
         let skipped = self.is_skipped(&hook);
+        let policy = self.declaration(&hook).map_or(FailurePolicy::Retry, |it| it.on_failure(&trigger));
+        if policy == FailurePolicy::NotReady && !dropped {
+            self.probed(&hook, failure_of(answer));
+        }
         let Some(queue) = self.hooks.get_mut(queue_name) else { return };
         let mut values_changed = false;
         match failure_of(answer) {
@@ -319,7 +334,7 @@ impl App {
                 self.missed.insert(hook);
             }
             Some(failure) => {
-                let allowed = self.declaration(&hook).is_some_and(|declaration| declaration.allow_failure);
+                let allowed = policy != FailurePolicy::Retry;
                 // A failure that is allowed is in the record of the run, and nothing waits for anything.
                 if !allowed {
                     let failing = self.facts.failing_hooks.entry(hook.clone()).or_default();
@@ -339,7 +354,11 @@ impl App {
             }
             None => {
                 queue.pop();
-                if self.facts.failing_hooks.contains_key(&hook) {
+                // The hook may still be failing in another queue.
+                let mut entries = self.hooks.values().flat_map(Queue::iter);
+                if self.facts.failing_hooks.contains_key(&hook)
+                    && !entries.any(|entry| entry.task.hook == hook && entry.failures > 0)
+                {
                     self.facts.failing_hooks.remove(&hook);
                 }
                 values_changed = matches!(answer, Answer::HookRan { values_changed: true });

@@ -13,6 +13,7 @@ use crate::limits;
 use crate::status::Status;
 
 mod hooks;
+mod policies;
 mod rollback;
 mod suspension;
 

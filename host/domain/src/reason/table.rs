@@ -222,8 +222,7 @@ pub const AREAS: &[Area] = &[
             .fix("Remove the key."),
         row("DuplicateBinding", Failed, "The same binding, or the same webhook, is declared twice."),
         row("DuplicateHook", Failed, "Two hooks of the package have the same name."),
-        row("FailurePoliciesDiffer", Failed, "The bindings of one hook disagree on `allowFailure`.")
-            .fix("Split the hook in two."),
+        row("FailurePoliciesDiffer", Failed, "Deprecated and not reported: each binding has its own `allowFailure`."),
         row("FilterMissing", Failed, "A binding uses the component's filter, but the component exports none.")
             .fix("Export a filter, or list the fields to keep."),
         row("NoBindings", Failed, "A hook has no bindings, so it would never run.")
@@ -231,8 +230,7 @@ pub const AREAS: &[Area] = &[
         row("NoHooks", Failed, "A component declares no hooks.").fix("Add a hook, or remove the component."),
         row("NotOffered", Failed, "An application declares a webhook; only modules can.")
             .fix("Move the hook to a module."),
-        row("QueuesDiffer", Failed, "The bindings of one hook name different queues.")
-            .fix("Split it into one hook per queue."),
+        row("QueuesDiffer", Failed, "Deprecated and not reported: each binding has its own queue."),
         row("TooManyBindings", Failed, "A hook or a package has more bindings or webhooks than the limit."),
         row("TooManyHooks", Failed, "The package has more hooks than the limit."),
         row("TooManySelectors", Failed, "A selector or list in a binding has more entries than the limit."),
@@ -693,6 +691,7 @@ pub const AREAS: &[Area] = &[
             .fix("Run `barbless why`."),
         row("NoResourceReconciliation", Failed, "`spec.maintenance` is set, so objects are not reconciled."),
         row("Pending", Failed, "The installation or update has not finished yet."),
+        row("ReadinessProbeFailed", Failed, "The last run of a readiness hook failed. It runs again periodically."),
         row("Ready", Failed, "The application is installed and its resources are healthy."),
         row("Reconciled", Failed, "The version and generation in the Event are ready."),
         row("Reconciling", Failed, "A rollout is in progress, or health has not been assessed yet."),
@@ -717,6 +716,7 @@ pub const AREAS: &[Area] = &[
         row("Unknown", Failed, "No health has been observed yet."),
         row("UpdateInstalled", Failed, "The last update has finished."),
         row("Updating", Failed, "A new version or new settings are being applied."),
+        row("WaitForReadiness", Failed, "A readiness hook has not run since the objects were applied."),
     ] },
     Area { title: "Causes of a reconciliation or cancellation", reasons: &[
         row("DriftDetected", Failed, "An object of the release is missing."),

@@ -9,6 +9,7 @@ use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
 use crate::release::tracking::Tracking;
 
+pub(super) const WAIT_FOR_READINESS: &str = "WaitForReadiness";
 const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the settings or the version \
      change";
 
@@ -24,6 +25,14 @@ impl Default for Failing {
     fn default() -> Self {
         Self { failure: Failure::new("Unknown", ""), times: 0 }
     }
+}
+
+/// The last result of a readiness binding.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Probe {
+    Pending,
+    Passed,
+    Failed(String),
 }
 
 /// What is known of an application, beside its queues.
@@ -59,6 +68,8 @@ pub struct Facts {
     pub(crate) postponed_suspension: Option<Failure>,
     pub(crate) maintained: bool,
     pub(crate) failing_hooks: BTreeMap<String, Failing>,
+    /// By hook; empty until the objects are applied.
+    pub(crate) probes: BTreeMap<String, Probe>,
     /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.
     pub(crate) degraded: BTreeMap<(String, String), String>,
     pub(crate) deletion: Option<DeletionStep>,
@@ -101,7 +112,19 @@ impl Facts {
     }
 
     pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
-        self.health.as_ref()?.unhealthy()
+        self.health.as_ref().and_then(|health| health.unhealthy()).or_else(|| self.unready())
+    }
+
+    /// The first readiness binding that has not passed.
+    pub(super) fn unready(&self) -> Option<Unhealthy> {
+        let (reason, message, tip) = self.probes.iter().find_map(|(hook, probe)| match probe {
+            Probe::Passed => None,
+            Probe::Pending => Some((WAIT_FOR_READINESS, format!("waiting for the readiness hook '{hook}'"), None)),
+            Probe::Failed(why) => {
+                Some(("ReadinessProbeFailed", why.clone(), Some("the readiness hook runs periodically")))
+            }
+        })?;
+        Some(Unhealthy { status: "False", reason, message, tip, is_temporary: true })
     }
 
     pub(crate) fn adopted(&mut self, loaded: &Loaded) {
@@ -110,6 +133,7 @@ impl Facts {
             self.version.clone_from(&loaded.installed);
             self.installed = true;
         }
+        self.probes.clear();
         self.loaded = Condition::True;
         self.configured = Condition::Unknown;
         self.hooks = Condition::Unknown;
@@ -150,6 +174,10 @@ impl Facts {
             self.configured = Condition::True;
         }
         self.maintained = maintenance;
+        // A result for earlier settings says nothing about these.
+        if self.reconciled != self.generation {
+            self.probes.clear();
+        }
         self.reconciled = self.generation;
         self.served = true;
         self.suspended = false;
@@ -161,6 +189,7 @@ impl Facts {
         self.manifests = Condition::Unknown;
         self.hooks = Condition::Unknown;
         self.health = None;
+        self.probes.clear();
         self.held = None;
     }
 

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::{self, Request, Scope};
@@ -83,6 +84,13 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
             ..failure
         }),
     }
+}
+
+/// Whether an effect runs a readiness binding.
+pub(super) fn is_readiness_probe(context: &Context, effect: &Effect) -> bool {
+    let Effect::RunHook { hook, trigger: Trigger::Schedule(name), .. } = effect else { return false };
+    let package = context.instance.current();
+    package.is_ok_and(|package| package.declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
 }
 
 /// Everything that goes into a run, and the outline of it.

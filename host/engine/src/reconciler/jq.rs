@@ -43,7 +43,8 @@ impl Filters {
         let mut problems = Vec::new();
         for hook in hooks {
             for (index, binding) in hook.declaration.bindings.iter().enumerate() {
-                let Binding::Kubernetes(KubernetesBinding { name, filter: Projection::Jq(program), .. }) = binding
+                let Binding::Kubernetes(KubernetesBinding { name, filter: Projection::Jq(program), .. }) =
+                    binding.plain()
                 else {
                     continue;
                 };

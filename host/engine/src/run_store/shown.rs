@@ -172,15 +172,20 @@ pub fn secrets_of(record: &RunRecord, show: bool) -> Secrets {
 
 /// A measurement.
 pub fn measurement(measurement: &Measurement, secrets: &Secrets) -> Value {
-    let Measurement { name, kind, value, labels } = measurement;
+    let group = measurement.group().map(|group| Value::String(secrets.mask_text(group)));
+    if measurement.is_expiry() {
+        return json!({"expire": group});
+    }
+    let Measurement { name, kind, value, .. } = measurement;
     let mut document = Map::from_iter([
         ("name".to_owned(), json!(name)),
         ("kind".to_owned(), json!(kind)),
         ("value".to_owned(), number(*value)),
     ]);
+    document.extend(group.map(|group| ("group".to_owned(), group)));
+    let labels = measurement.exported_labels().map(|(name, value)| (name.clone(), json!(secrets.mask_text(value))));
+    let labels = Map::from_iter(labels);
     if !labels.is_empty() {
-        let labels: Map<String, Value> =
-            labels.iter().map(|(name, value)| (name.clone(), Value::String(secrets.mask_text(value)))).collect();
         document.insert("labels".to_owned(), Value::Object(labels));
     }
     Value::Object(document)

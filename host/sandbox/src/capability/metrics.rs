@@ -17,31 +17,50 @@ pub(super) const CAPABILITY: Capability = Capability {
 };
 
 impl State {
-    fn measure(
+    /// Records a sample. An empty group is none.
+    pub(crate) fn measure(
         &mut self,
-        function: &'static str,
         kind: MetricKind,
+        group: &str,
         name: String,
         value: f64,
         labels: metrics::Labels,
     ) -> Result<()> {
-        self.run(function)?;
-        let series_max = self.limits.metric_series;
-        Ok(self.metrics.add(kind, name, value, labels, series_max)?)
+        self.run("metrics")?;
+        let measurement = Metrics::checked(Measurement { name, kind, value, labels }, group)?;
+        Ok(self.metrics.add(measurement, self.limits.metric_series)?)
     }
 }
 
 impl metrics::Host for State {
     fn counter_add(&mut self, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
-        self.measure("metrics.counter-add", MetricKind::Counter, name, value, labels)
+        self.measure(MetricKind::Counter, "", name, value, labels)
     }
 
     fn gauge_set(&mut self, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
-        self.measure("metrics.gauge-set", MetricKind::Gauge, name, value, labels)
+        self.measure(MetricKind::Gauge, "", name, value, labels)
     }
 
     fn histogram_observe(&mut self, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
-        self.measure("metrics.histogram-observe", MetricKind::Histogram, name, value, labels)
+        self.measure(MetricKind::Histogram, "", name, value, labels)
+    }
+
+    fn group_counter_add(&mut self, group: String, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
+        self.measure(MetricKind::Counter, &group, name, value, labels)
+    }
+
+    fn group_gauge_set(&mut self, group: String, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
+        self.measure(MetricKind::Gauge, &group, name, value, labels)
+    }
+
+    fn group_expire(&mut self, group: String) -> Result<()> {
+        self.run("metrics")?;
+        if group.is_empty() || group.len() > Metrics::VALUE_BYTES {
+            let what = format!("the metric group to expire must have 1 to {} bytes", Metrics::VALUE_BYTES);
+            return Err(Stop::BadOutput(what).into());
+        }
+        self.metrics.discard(&group);
+        Ok(self.metrics.add(Measurement::expiry(&group), self.limits.metric_series)?)
     }
 }
 
@@ -60,14 +79,9 @@ impl Metrics {
     const LABELS_MAX: usize = 16;
     const VALUE_BYTES: usize = 256;
 
-    fn add(
-        &mut self,
-        kind: MetricKind,
-        name: String,
-        value: f64,
-        mut labels: Vec<(String, String)>,
-        series_max: u32,
-    ) -> Result<(), Stop> {
+    /// Validates a sample, and puts it into its group.
+    fn checked(measurement: Measurement, group: &str) -> Result<Measurement, Stop> {
+        let Measurement { name, kind, value, mut labels } = measurement;
         let bad = |what: String| Err(Stop::BadOutput(what));
         if !metric_name(&name) {
             return bad(format!("metric name {:?} must match [a-zA-Z_:][a-zA-Z0-9_:]*", short(&name)));
@@ -86,10 +100,29 @@ impl Metrics {
                 return bad(format!("label '{label}' of metric '{name}' is longer than {} bytes", Self::VALUE_BYTES));
             }
         }
+        if group.len() > Self::VALUE_BYTES {
+            return bad(format!("the group of metric '{name}' is longer than {} bytes", Self::VALUE_BYTES));
+        }
+        labels.extend((!group.is_empty()).then(|| (Measurement::GROUP_LABEL.to_owned(), group.to_owned())));
         labels.sort_unstable();
         if labels.windows(2).any(|pair| matches!(pair, [a, b] if a.0 == b.0)) {
             return bad(format!("metric '{name}' has a duplicate label"));
         }
+        Ok(Measurement { name, kind, value, labels })
+    }
+
+    /// Forgets what this run has recorded for a group.
+    fn discard(&mut self, group: &str) {
+        self.all.retain(|it| it.group() != Some(group));
+        self.series.clear();
+        for (at, it) in self.all.iter().enumerate() {
+            self.series.entry((it.name.clone(), it.labels.clone())).or_insert(at);
+        }
+    }
+
+    fn add(&mut self, measurement: Measurement, series_max: u32) -> Result<(), Stop> {
+        let Measurement { name, kind, value, labels } = measurement;
+        let bad = |what: String| Err(Stop::BadOutput(what));
         let key = (name, labels);
         let known = self.series.get(&key).and_then(|&at| self.all.get_mut(at));
         match known {

@@ -242,7 +242,7 @@ impl Asked {
                 (reference(self.target)?, Action::Delete { propagation })
             }
         };
-        Ok(Operation {
+        let operation = Operation {
             target,
             action,
             subresource: self.options.subresource.map(|subresource| match subresource {
@@ -251,7 +251,8 @@ impl Asked {
             }),
             ignore_missing_object: self.options.ignore_missing_object,
             on_failure: self.options.on_failure,
-        })
+        };
+        Ok(operation.resolve_eviction()?)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use barbless_domain::declaration::v1::printed::target_kind;
 use barbless_domain::package::document::Document;
-use barbless_domain::run::RunInput;
+use barbless_domain::run::{MetricKind, RunInput};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -58,6 +58,7 @@ struct ValuesPatch {
 #[serde(default)]
 struct Metric {
     name: String,
+    group: Option<String>,
     action: String,
     value: Option<f64>,
     add: Option<f64>,
@@ -189,18 +190,17 @@ impl Metric {
     fn collect(self, state: &mut State) -> Result<()> {
         let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let labels = self.labels.into_iter().flatten().map(|(name, value)| (name, text(value))).collect();
-        match (self.action.as_str(), self.value, self.add, self.set) {
-            ("add", Some(value), ..) | ("", _, Some(value), _) => {
-                metrics::Host::counter_add(state, self.name, value, labels)
-            }
-            ("set", Some(value), ..) | ("", _, _, Some(value)) => {
-                metrics::Host::gauge_set(state, self.name, value, labels)
-            }
-            ("observe", Some(value), ..) => metrics::Host::histogram_observe(state, self.name, value, labels),
-            // Each run replaces the gauges of the one before.
-            ("expire", ..) => Ok(()),
-            _ => bad(format!("metric '{}' needs a value and the action add, set or observe", self.name)),
-        }
+        let group = self.group.unwrap_or_default();
+        let (kind, value) = match (self.action.as_str(), self.value, self.add, self.set) {
+            ("add", Some(value), ..) | ("", _, Some(value), _) => (MetricKind::Counter, value),
+            ("set", Some(value), ..) | ("", _, _, Some(value)) => (MetricKind::Gauge, value),
+            ("observe", Some(value), ..) => (MetricKind::Histogram, value),
+            // Each run replaces the gauges outside groups anyway.
+            ("expire", ..) if group.is_empty() => return Ok(()),
+            ("expire", ..) => return metrics::Host::group_expire(state, group),
+            _ => return bad(format!("metric '{}' needs a value and the action add, set or observe", self.name)),
+        };
+        state.measure(kind, &group, self.name, value, labels)
     }
 }
 

@@ -115,12 +115,11 @@ fn changes_to(values: &Value, wanted: &Value, pointer: String, changes: &mut Vec
 
 /// Why a hook runs if nobody says it: for its first binding.
 fn first_trigger(hook: &HookDeclaration) -> Trigger {
-    match hook.bindings.first() {
+    match hook.bindings.first().map(Binding::plain) {
         Some(Binding::Lifecycle { stage, .. }) => Trigger::Lifecycle(*stage),
         Some(Binding::Schedule(schedule)) => Trigger::Schedule(schedule.name.clone()),
         // A request cannot be made up.
-        Some(Binding::Kubernetes(_) | Binding::Validating(_) | Binding::Mutating(_) | Binding::Conversion(_))
-        | None => Trigger::Synchronization(hook.kubernetes().map(|binding| binding.name.clone()).collect()),
+        _ => Trigger::Synchronization(hook.kubernetes().map(|binding| binding.name.clone()).collect()),
     }
 }
 

@@ -35,3 +35,20 @@ cases:
     settings: {action: clock}
     now: 2031-02-03T04:05:06Z
     expect: {values: {internal: {now: 1927857906}}}
+  - name: expiring a metric group discards what the run wrote to it
+    hook: conformance
+    settings: {action: groups}
+    expect:
+      metrics:
+        - {expire: nodes}
+        - {name: conformance_seen, group: nodes, kind: counter, value: 2}
+  - name: an Eviction becomes a deletion of its Pod
+    hook: conformance
+    settings: {action: evict}
+    expect:
+      operations:
+        - {operation: delete, subresource: eviction, target: {apiVersion: v1, kind: Pod, name: web-0}}
+  - name: a readiness hook fails with its message
+    hook: readiness
+    settings: {action: error}
+    expect: {error: {message: no replica is available}}

@@ -12,3 +12,9 @@ cases:
         - {operation: json-patch, target: {name: b}, patch: [{op: test, path: /metadata/resourceVersion, value: "7"}]}
         - {operation: merge-patch, target: {name: b}, patch: {metadata: {labels: {role: input}}}}
         - {operation: create, object: {kind: Secret, metadata: {name: d}}}
+  - name: an Eviction can be created like an object
+    hook: conformance
+    settings: {action: create-eviction}
+    expect:
+      operations:
+        - {operation: delete, subresource: eviction, target: {kind: Pod, name: web-0}}

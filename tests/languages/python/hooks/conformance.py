@@ -31,6 +31,12 @@ def main(ctx):
             patches.json_patch("cm", "", "a", [{"op": "remove", "path": "/data/k"}])
             patches.collect({"operation": "JQPatch", "kind": "ConfigMap", "name": "b", "jqFilter": '.data.k = "v"'})
             patches.delete_in_backgroud("ConfigMap", "", "c", "v1")
+        case "groups":
+            ctx.metrics.collect({"name": "conformance_seen", "group": "nodes", "add": 1})
+            ctx.metrics.expire("nodes")
+            ctx.metrics.collect({"name": "conformance_seen", "group": "nodes", "add": 2})
+        case "evict":
+            patches.create({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "web-0"}})
         case "error":
             patches.create(config_map("a"))
             raise RuntimeError("the database is not ready")

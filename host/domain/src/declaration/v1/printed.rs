@@ -10,26 +10,17 @@ use crate::package::document::Document;
 
 /// Reads the configuration of one hook.
 ///
-/// A hook has one queue and one failure policy. It gets the first queue that a binding names, and may fail only if every
-/// binding allows that.
-///
 /// # Errors
 /// The problems, with the hook's name as their file.
 pub fn declaration(name: &str, text: &str) -> Result<HookDeclaration, Vec<Problem>> {
     let mut value = Document::parse_lenient(name, text)?.value;
     let sections =
         value.as_object_mut().into_iter().flatten().filter(|(key, _)| *key == "schedule" || *key == "kubernetes");
-    let mut bindings =
-        Vec::from_iter(sections.filter_map(|(_, it)| it.as_array_mut()).flatten().filter_map(Value::as_object_mut));
-    let queue = bindings.iter().find_map(|it| it.get("queue").cloned());
-    let allow_failure = bindings.iter().all(|it| it.get("allowFailure") == Some(&Value::Bool(true)));
-    for binding in &mut bindings {
+    for binding in sections.filter_map(|(_, it)| it.as_array_mut()).flatten().filter_map(Value::as_object_mut) {
         binding.retain(|key, _| !matches!(key.as_str(), "mode" | "resynchronizationPeriod"));
         if !binding.contains_key("queue") {
             binding.remove("waitForSynchronization");
         }
-        binding.extend(queue.clone().map(|queue| ("queue".to_owned(), queue)));
-        binding.insert("allowFailure".to_owned(), allow_failure.into());
     }
     let Configuration { bindings, queue, allow_failure, rate_limit, .. } =
         Configuration::parse(name, &value.to_string())?;
@@ -50,16 +41,17 @@ pub fn target_kind<'a>(api_version: &'a str, kind: &'a str) -> Option<(&'a str, 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hook::FailurePolicy;
 
     #[test]
-    fn bindings_share_the_first_queue_and_the_stricter_failure_policy() {
+    fn options_without_effect_are_accepted_and_unknown_ones_are_not() {
         let text = "configVersion: v1\nkubernetes:\n\
             - {name: a, kind: pod, allowFailure: true, waitForSynchronization: false, resynchronizationPeriod: 1h}\n\
             - {name: b, kind: cm, queue: mine}\n";
         let hook = declaration("h", text).unwrap();
-        assert_eq!((hook.queue.as_str(), hook.allow_failure), ("mine", false));
+        let policies = Vec::from_iter(hook.bindings.iter().map(|it| hook.policy(it)));
+        assert_eq!(policies, [("main", FailurePolicy::Ignore), ("mine", FailurePolicy::Retry)]);
         assert!(hook.kubernetes().all(|it| it.wait_for_synchronization));
-        assert!(declaration("h", &text.replace("queue: mine", "allowFailure: true")).unwrap().allow_failure);
         assert_eq!(declaration("h", &text.replace("queue:", "qeue:")).unwrap_err()[0].reason, "UnknownKey");
     }
 }

@@ -42,7 +42,7 @@ fn good(text: &str) -> Configuration {
 
 impl Configuration {
     fn kubernetes(&self) -> Vec<&KubernetesBinding> {
-        let kubernetes = self.bindings.iter().filter_map(|binding| match binding {
+        let kubernetes = self.bindings.iter().filter_map(|binding| match binding.plain() {
             Binding::Kubernetes(kubernetes) => Some(kubernetes),
             _ => None,
         });
@@ -102,12 +102,11 @@ const ROWS: &[(&str, &str, Expected)] = &[
             assert_eq!(c.bindings, [schedule("a", "0 */1 * * * *"), schedule("b", "0 */5 * * * *")]);
         }),
     ),
-    // Ours has one queue for a hook: its runs are never at the same time anyway.
     (
         "C07",
         r#"{configVersion: v1, onStartup: 212, schedule: [
             {name: a, crontab: "*/5 * * * *"}, {name: b, crontab: "*/5 * * * * *", queue: q}]}"#,
-        Refused(&["QueuesDiffer schedule[1].queue"]),
+        Accepted(|c| assert!(c.queue == "main" && matches!(&c.bindings[2], Binding::Queued(it) if it.queue == "q"))),
     ),
     (
         "C07",
@@ -115,12 +114,12 @@ const ROWS: &[(&str, &str, Expected)] = &[
             {name: a, crontab: "*/5 * * * *", queue: q}, {name: b, crontab: "*/5 * * * * *", queue: q}]}"#,
         Accepted(|c| assert_eq!(c.queue, "q")),
     ),
-    // One queue for a hook again; the forward reference is no problem.
+    // The forward reference is no problem.
     (
         "C08",
         "{configVersion: v1, kubernetes: [{name: pods, kind: pod}, {name: deployments, kind: deployment,
             includeSnapshotsFrom: [pods, secrets]}, {name: secrets, kind: secret, queue: offload}]}",
-        Refused(&["QueuesDiffer kubernetes[2].queue"]),
+        Accepted(|c| assert!(matches!(&c.bindings[2], Binding::Queued(it) if it.queue == "offload"))),
     ),
     (
         "C08",
@@ -696,10 +695,15 @@ fn kinds_are_found_as_discovery_finds_them() {
 }
 
 #[test]
-fn policies_must_agree() {
+fn each_binding_has_its_own_policy() {
     let text =
         r#"{configVersion: v1, schedule: [{crontab: "@hourly", allowFailure: true}], kubernetes: [{kind: Pod}]}"#;
-    assert_eq!(refused(text), ["FailurePoliciesDiffer kubernetes[0]"]);
+    let Configuration { bindings, allow_failure, .. } = good(text);
+    assert!(allow_failure && matches!(bindings[0], Binding::Schedule(_)));
+    assert_eq!(bindings[1], bindings[1].queued("main", FailurePolicy::Retry));
+    assert_eq!(good("{configVersion: v1, readiness: {}}").bindings, [Binding::readiness(15)]);
+    assert_eq!(good("{configVersion: v1, readiness: {periodSeconds: 2}}").bindings, [Binding::readiness(2)]);
+    assert_eq!(refused("{configVersion: v1, readiness: {periodSeconds: 0}}"), ["BadValue readiness.periodSeconds"]);
     // Stages have no policy.
     let text = r#"{configVersion: v1, onStartup: 1, schedule: [{crontab: "@hourly", allowFailure: true, queue: ""}]}"#;
     let configuration = good(text);

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -48,4 +49,12 @@ func write(ctx context.Context, c client.Client, set func(string, any)) error {
 	names, err := listed(ctx, c)
 	set("listed", names)
 	return err
+}
+
+func evict(ctx context.Context, c client.Client, bySubresource bool) error {
+	pod := metav1.ObjectMeta{Namespace: "default", Name: "web-0"}
+	if bySubresource {
+		return c.SubResource("eviction").Create(ctx, &corev1.Pod{ObjectMeta: pod}, &policyv1.Eviction{})
+	}
+	return c.Create(ctx, &policyv1.Eviction{ObjectMeta: pod})
 }

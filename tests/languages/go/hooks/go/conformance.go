@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	cryptorand "crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/deckhouse/module-sdk/pkg"
 	"github.com/deckhouse/module-sdk/pkg/app"
+	"github.com/deckhouse/module-sdk/pkg/metric/operation"
 	objectpatch "github.com/deckhouse/module-sdk/pkg/object-patch"
 	"github.com/deckhouse/module-sdk/pkg/registry"
 	"github.com/deckhouse/module-sdk/pkg/settingscheck"
@@ -60,6 +62,15 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 		objects, err := objectpatch.UnmarshalToStruct[struct{ Containers []struct{ Name string } }](input.Snapshots, "inputs")
 		set("count", len(objects))
 		return err
+	case "decode":
+		objects, err := objectpatch.UnmarshalToStruct[struct {
+			Raw  json.RawMessage
+			Word string
+		}](input.Snapshots, "inputs")
+		for _, it := range objects {
+			set("words", []string{string(it.Raw), it.Word})
+		}
+		return err
 	case "operations":
 		patches.Create(configMap("a"))
 		patches.CreateIfNotExists(configMap("b"))
@@ -68,6 +79,14 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 		patches.PatchWithJSON([]object{{"op": "remove", "path": "/data/k"}}, "v1", "ConfigMap", "", "a")
 		patches.PatchWithJQ(`.data.k = "v"`, "v1", "ConfigMap", "", "b")
 		patches.DeleteInBackground("v1", "ConfigMap", "", "c")
+	case "groups":
+		input.MetricsCollector.Add("conformance_seen", 1, nil, operation.WithGroup("nodes"))
+		input.MetricsCollector.Expire("nodes")
+		input.MetricsCollector.Add("conformance_seen", 2, nil, operation.WithGroup("nodes"))
+	case "evict":
+		return evict(ctx, input.DC.MustGetK8sClient(), true)
+	case "create-eviction":
+		return evict(ctx, input.DC.MustGetK8sClient(), false)
 	case "error":
 		patches.Create(configMap("a"))
 		return errors.New("the database is not ready")
@@ -97,8 +116,15 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 	return nil
 }
 
+func probe(_ context.Context, input *pkg.HookInput) error {
+	if input.ConfigValues.Get(path("action")).String() == "error" {
+		return errors.New("no replica is available")
+	}
+	return nil
+}
+
 func main() {
-	app.Run(app.WithSettingsCheck(func(_ context.Context, input settingscheck.Input) settingscheck.Result {
+	app.Run(app.WithReadiness(&app.ReadinessConfig{ProbeFunc: probe}), app.WithSettingsCheck(func(_ context.Context, input settingscheck.Input) settingscheck.Result {
 		if input.Settings.Get("action").String() == "rejected" {
 			return settingscheck.Reject("no such action")
 		}

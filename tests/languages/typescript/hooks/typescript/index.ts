@@ -34,6 +34,12 @@ hook<{ action: string; url: string; method: string }>("conformance", bindings, a
       patches.jsonPatch(target("a"), [{ op: "remove", path: "/data/k" }]);
       patches.jqPatch(target("b"), '.data.k = "v"');
       return patches.delete(target("c"));
+    case "groups":
+      ctx.metrics.add("conformance_seen", 1, {}, "nodes");
+      ctx.metrics.expire("nodes");
+      return ctx.metrics.add("conformance_seen", 2, {}, "nodes");
+    case "evict":
+      return patches.create({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name: "web-0" } });
     case "error":
       patches.create(configMap("a"));
       throw new Error("the database is not ready");
@@ -59,4 +65,8 @@ hook<{ action: string; url: string; method: string }>("conformance", bindings, a
       set("body", response.text());
     }
   }
+});
+
+hook<{ action: string }>("readiness", { readiness: {} }, ({ settings }) => {
+  if (settings.action === "error") throw new Error("no replica is available");
 });

@@ -35,6 +35,17 @@ fn conformance(ctx: &mut Context) -> Result<()> {
             ctx.patches().delete(&target("ConfigMap", "c"), Propagation::Background);
             Ok(())
         }
+        "groups" => {
+            let nodes = ctx.metrics().group("nodes");
+            nodes.counter_add("conformance_seen", 1.0, &[]);
+            nodes.expire();
+            nodes.counter_add("conformance_seen", 2.0, &[]);
+            Ok(())
+        }
+        "evict" => {
+            ctx.patches().evict("", "web-0");
+            Ok(())
+        }
         "error" => {
             ctx.patches().create(&config_map("a"))?;
             Err(Error::new("NotReady", "the database is not ready"))
@@ -57,6 +68,14 @@ fn conformance(ctx: &mut Context) -> Result<()> {
             set("status", json!(response.status))?;
             set("body", json!(String::from_utf8_lossy(&response.body)))
         }
+        _ => Ok(()),
+    }
+}
+
+#[hook(readiness)]
+fn readiness(ctx: &mut Context) -> Result<()> {
+    match ctx.settings().require::<String>("/action")?.as_str() {
+        "error" => Err(Error::new("Unavailable", "no replica is available")),
         _ => Ok(()),
     }
 }

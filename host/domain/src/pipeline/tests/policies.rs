@@ -1,0 +1,123 @@
+//! Queues and failure policies of single bindings, and readiness.
+
+use super::*;
+use crate::fixtures::schedule;
+use crate::hook::FailurePolicy::{Ignore, Retry};
+use crate::status::Activity;
+
+fn installing(bindings: Vec<Binding>) -> World {
+    let mut world = World::new();
+    world.hooks = vec![hook("h", bindings)];
+    world.send(Event::Observed(desired("1.0.0")));
+    world
+}
+
+fn due(world: &mut World, schedule: &str) {
+    world.send(Event::ScheduleDue { hook: "h".into(), schedule: schedule.into() });
+}
+
+fn queues(world: &World) -> Vec<&str> {
+    world.app.hook_queues().keys().map(String::as_str).collect()
+}
+
+fn ready(world: &World) -> (String, String) {
+    let ready = world.app.status().conditions.into_iter().find(|it| it.kind == "Ready").unwrap();
+    (ready.reason, world.app.status().summary.state)
+}
+
+fn run_until(world: &mut World, word: &str) {
+    while !world.log.iter().any(|it| it == word) {
+        assert!(world.answer(), "{word} never happens: {:?}", world.log);
+    }
+}
+
+fn healthy(world: &mut World) {
+    let health = crate::health::ApplicationHealth { status: "Healthy".into(), ..Default::default() };
+    world.send(Event::Health(health.into()));
+}
+
+#[test]
+fn a_failure_follows_the_policy_of_its_binding_and_outlasts_a_success_in_another_queue() {
+    let mut world = installing(vec![schedule("a", "@hourly"), schedule("b", "@hourly").queued("other", Ignore)]);
+    world.settle();
+    due(&mut world, "b");
+    assert_eq!(queues(&world), ["other"]);
+    world.fail("Broken");
+    assert!(queues(&world).is_empty() && world.app.status().summary.state == "Ready");
+
+    due(&mut world, "a");
+    world.fail("Broken");
+    due(&mut world, "b");
+    assert_eq!(queues(&world), ["main", "other"]);
+    assert!(world.answer());
+    assert_eq!((queues(&world), world.app.status().summary.state.as_str()), (vec!["main"], "Degraded"));
+    world.settle();
+    assert_eq!(world.app.status().summary.state, "Ready");
+}
+
+#[test]
+fn changes_go_to_the_queue_of_their_binding_and_a_shared_run_takes_the_stricter_policy() {
+    let watch = |name| Binding::Kubernetes(objects(name));
+    let mut world = installing(vec![watch("a"), watch("b").queued("other", Ignore), watch("c").queued("other", Retry)]);
+    run_until(&mut world, "synchronization h");
+    assert_eq!(queues(&world), ["main/sync", "other/sync"]);
+    world.settle();
+    let mut fail_on = |bindings: &[&str]| {
+        let change = |binding: &&str| Change {
+            binding: (*binding).into(),
+            event: WatchEventType::Added,
+            namespace: "demo".into(),
+            name: "x".into(),
+            last: None,
+        };
+        world.send(Event::ObjectsChanged { hook: "h".into(), changes: bindings.iter().map(change).collect() });
+        let queued = queues(&world).join(",");
+        world.now = world.now.after(limits::EVENT_DEBOUNCE);
+        world.send(Event::Tick);
+        while !world.flying.is_empty() {
+            world.fail("Broken");
+        }
+        let retried = queues(&world).join(",");
+        world.settle();
+        format!("{queued} -> {retried}")
+    };
+    assert_eq!(fail_on(&["a", "b"]), "main,other -> main");
+    assert_eq!(fail_on(&["b", "c"]), "other -> other");
+}
+
+#[test]
+fn readiness_is_probed_after_the_apply_and_decides_the_ready_condition() {
+    let mut world = installing(vec![Binding::readiness(15)]);
+    run_until(&mut world, "Apply");
+    due(&mut world, "readiness");
+    assert!(queues(&world).is_empty(), "nothing is applied yet");
+    run_until(&mut world, "schedule h");
+    healthy(&mut world);
+    assert_eq!(ready(&world), ("WaitForReadiness".into(), "Updating".into()));
+
+    world.fail("NoLeader");
+    assert_eq!(ready(&world), ("ReadinessProbeFailed".into(), "Degraded".into()));
+    assert_eq!(world.app.status().summary.message, "it broke");
+    assert!(queues(&world).is_empty(), "a probe is not retried before its next period");
+
+    due(&mut world, "readiness");
+    world.settle();
+    assert_eq!((ready(&world).0.as_str(), world.app.status().activity), ("Ready", Activity::Current));
+
+    world.take_log();
+    world.send(Event::Observed(Desired { settings: json!({"a": 1}), generation: 2, ..desired("1.0.0") }));
+    run_until(&mut world, "schedule h");
+    assert_eq!(ready(&world).0, "WaitForReadiness");
+}
+
+#[test]
+fn a_skipped_readiness_hook_has_no_say_until_it_runs_again() {
+    let mut world = installing(vec![Binding::readiness(15)]);
+    run_until(&mut world, "schedule h");
+    healthy(&mut world);
+    world.fail("NoLeader");
+    world.send(Event::Observed(Desired { skip_hooks: vec!["h".into()], ..desired("1.0.0") }));
+    assert_eq!(ready(&world).0, "Ready");
+    world.send(Event::Observed(desired("1.0.0")));
+    assert_eq!((ready(&world).0.as_str(), queues(&world)), ("WaitForReadiness", vec!["readiness"]));
+}
