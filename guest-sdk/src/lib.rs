@@ -77,6 +77,8 @@
 #[allow(unused_extern_crates, reason = "the lint does not see paths that macros write")]
 extern crate self as barbless_sdk;
 
+#[cfg(feature = "certificates")]
+pub mod certificates;
 pub mod clock;
 pub mod cluster;
 mod context;
@@ -87,6 +89,8 @@ pub mod log;
 pub mod metrics;
 pub mod object;
 pub mod optional;
+#[cfg(feature = "password-hashes")]
+pub mod password_hashes;
 pub mod patches;
 pub mod pointer;
 pub mod random;

@@ -243,7 +243,9 @@ fn crates_know_only_those_that_the_design_allows() {
             let ours = names.contains(dependency.as_str());
             // Tests may use the cluster in the process in place of a real one.
             let in_tests = *dev && dependency == "barbless-devcluster";
-            if ours && !in_tests && !allowed.contains(&dependency.as_str()) {
+            // A crate depends on itself to enable its optional features in tests.
+            let own_features = *dev && *dependency == member.name;
+            if ours && !in_tests && !own_features && !allowed.contains(&dependency.as_str()) {
                 findings.push(format!("{} -> {dependency}", member.name));
             }
         }
