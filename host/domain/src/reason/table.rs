@@ -346,15 +346,24 @@ pub const AREAS: &[Area] = &[
     ] },
     Area { title: "Errors that the SDK returns to a hook", reasons: &[
         row("Base64Invalid", Failed, "The data of a Secret is not base64, or does not decode to UTF-8."),
+        row("CertificateInvalid", Failed, "A stored certificate or key cannot be parsed, or the CA cannot sign.")
+            .fix("Restore the stored certificates, or delete them to have new ones issued."),
+        row("CertificateKeyUnsupported", Failed, "A stored certificate or key is not ECDSA P-256.")
+            .fix("Delete the stored certificates to have new ones issued."),
+        row("CertificateSpecInvalid", Failed, "A name or a lifetime of the requested certificate is invalid."),
         row("ClusterReadFailed", Failed, "The API server failed or did not respond, or the response is too large."),
         row("ClusterReadForbidden", Failed, "The grant or RBAC does not allow the read.")
             .fix("Grant the verb `watch` for the kind."),
+        row("HtpasswdUserInvalid", Failed, "The user name cannot be written to an htpasswd file."),
         row("HttpDenied", Failed, "The host, its address or the method is not allowed.")
             .fix("List the host in `httpHosts` of both `package.yaml` and the grant."),
         row("HttpFailed", Failed, "The connection failed or timed out, or the response is too large."),
         row("HookUnknown", Failed, "The component was asked to run a hook that it does not have."),
         row("JsonInvalid", Failed, "A value cannot be converted to or from JSON."),
         row("ObjectInvalid", Failed, "A field cannot be set because its parent is not a JSON object."),
+        row("PasswordHashInvalid", Failed, "The hash is not a bcrypt hash, or its cost is too high to verify.")
+            .fix("Delete the stored hash to have a new one created."),
+        row("PasswordInvalid", Failed, "The password is longer than 72 bytes or contains a NUL character."),
         row("SnapshotNotSynchronised", Failed,
             "The binding has no current snapshot, for example because its filter fails."),
         row("SnapshotUnknown", Failed, "The hook has no Kubernetes binding with this name."),
