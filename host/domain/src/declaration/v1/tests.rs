@@ -651,9 +651,7 @@ hooks/bindings/shop.yaml:18:38: kubernetes[2].fieldSelector.matchExpressions[0]:
 hooks/bindings/shop.yaml:19:31: kubernetes[2].nameSelector.matchNames[0]: 'a*' is not a valid object name [names are matched exactly; use a label selector]
 hooks/bindings/shop.yaml:19:40: kubernetes[2].nameSelector.matchNames[2]: 'b' is listed twice
 hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: the name of a queue cannot end with '/sync' [the suffix is reserved for the Synchronization runs of each queue]
-hooks/bindings/shop.yaml:20:3: kubernetes[2].queue: its queue is 'a/sync', but schedule[0] uses 'main': a hook has one queue [split the hook into one for each queue]
 hooks/bindings/shop.yaml:21:3: kubernetes[2].group: the name 'a b' of the group may contain only letters, digits, '-', '_', '.' and '/'
-hooks/bindings/shop.yaml:22:3: kubernetes[2].allowFailure: allowFailure is true, but false in schedule[0]: a hook has one failure policy [split the hook into one that may fail and one that may not]
 hooks/bindings/shop.yaml:23:1: onKubernetesEvent: is a key of the v0 format, which is not supported [use `kubernetes`]
 "#;
 
