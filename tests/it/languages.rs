@@ -171,13 +171,20 @@ fn conforms(language: &str, source: &str) -> PathBuf {
 
 #[test]
 fn rust_conforms() {
-    conforms("rust", "hooks/conformance/src/lib.rs");
+    let package = conforms("rust", "hooks/conformance/src/lib.rs");
+    let printed = succeeds("permissions", &package, &[]);
+    assert!(
+        printed.contains("extraInterfaces: [cluster, http]") && printed.contains(r#"httpHosts: ["api.example.com"]"#)
+    );
 }
 
 #[test]
 fn python_conforms() {
     if has_tools("python") {
-        conforms("python", "hooks/conformance.py");
+        let module = without_sources(&conforms("python", "hooks/conformance.py"));
+        fs::remove_dir_all(module.path().join("tests")).unwrap();
+        copy(&root().join("tests/languages/python-webhook"), module.path());
+        succeeds("test", module.path(), &[]);
     }
 }
 

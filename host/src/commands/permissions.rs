@@ -8,6 +8,8 @@ use std::sync::Arc;
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::grant::{Permission, needs};
+use barbless_domain::limits::GuestLimits;
+use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::instance::Grants;
@@ -41,10 +43,28 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
             "asRequested does not cover reading CRDs, or other namespaces of an application: put those lines into the operator's grant"
         );
     }
+    for line in explicit_grants(args)? {
+        tracing::warn!("the hooks also need `{line}` in the grant; asRequested does not cover it");
+    }
     if args.write && !missing.is_empty() {
         manifest::add(&args.package, &manifest.permissions, &missing)?;
     }
     Ok(Exit::Ok)
+}
+
+/// The fields of a grant for what hooks reach outside their run.
+fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
+    let source = bundle::platform::read_package(&args.package)?;
+    let limits = args.limits.overrides().apply(GuestLimits::default());
+    let components = source.below("hooks/").filter(|path| path.ends_with(".wasm")).filter_map(|path| source.get(path));
+    // The survey has already reported a component that cannot be read.
+    let facts = components.filter_map(|wasm| barbless_sandbox::facts(wasm, &limits).ok());
+    let imported = BTreeSet::from_iter(facts.flat_map(|it| it.interfaces).filter(|it| !it.is_default()));
+    let imported = Vec::from_iter(imported.iter().map(|it| it.as_str()));
+    let interfaces = (!imported.is_empty()).then(|| format!("extraInterfaces: [{}]", imported.join(", ")));
+    let manifest = source.manifest_file().and_then(|file| Document::parse(file, &source.text(file)?.ok()?).ok());
+    let hosts = manifest.and_then(|it| Some(format!("httpHosts: {}", it.value.get("httpHosts")?)));
+    Ok(interfaces.into_iter().chain(hosts).collect())
 }
 
 type Needs = (Vec<Permission>, BTreeSet<String>);

@@ -37,6 +37,12 @@ def main(ctx):
             ctx.metrics.collect({"name": "conformance_seen", "group": "nodes", "add": 2})
         case "evict":
             patches.create({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "web-0"}})
+        case "validate":
+            replicas = ctx.binding_context["review"]["request"]["object"]["spec"]["replicas"]
+            if replicas > 10:
+                ctx.output.validations.deny("too many replicas")
+            else:
+                ctx.output.validations.allow("prefer 3 replicas")
         case "error":
             patches.create(config_map("a"))
             raise RuntimeError("the database is not ready")

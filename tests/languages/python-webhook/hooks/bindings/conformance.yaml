@@ -1,0 +1,4 @@
+configVersion: v1
+kubernetesValidating:
+  - name: replicas.example.com
+    rules: [{apiGroups: [apps], apiVersions: [v1], resources: [deployments], operations: [CREATE]}]

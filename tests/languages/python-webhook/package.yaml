@@ -1,0 +1,5 @@
+type: Module
+name: conformance
+version: 0.1.0
+permissions:
+  - {apiGroups: [apps], kinds: [Deployment], verbs: [validate], namespaces: ["*"]}
