@@ -44,6 +44,9 @@ const OTHER_WORDS: &[&str] = &[
     "Group Schedule Synchronization",
 ];
 
+/// Released codes for conditions that are no errors any more.
+const DEPRECATED: [&str; 2] = ["FailurePoliciesDiffer", "QueuesDiffer"];
+
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.
 const COMPOSED: [[&str; 3]; 3] = [
     ["KubernetesVersionUnmet", "{reason}Unmet", "KubernetesVersion"],
@@ -118,7 +121,7 @@ fn every_code_in_the_table_is_emitted() {
         None => literals.contains_key(code),
     };
     let unused: Vec<_> = Reason::all().map(|it| it.code).filter(|code| !is_emitted(code)).collect();
-    assert!(unused.is_empty(), "nothing emits {unused:?}");
+    assert_eq!(unused, DEPRECATED, "nothing emits these");
     assert!(COMPOSED.iter().all(|it| Reason::find(it[0]).is_some()));
 }
 
