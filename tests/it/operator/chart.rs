@@ -66,6 +66,16 @@ fn the_program_understands_what_the_chart_gives_it() {
 }
 
 #[test]
+fn the_schema_accepts_a_grant_for_requests() {
+    let grant = json!({
+        "packages": ["*"], "extraInterfaces": ["http"], "httpHosts": ["api.example.com"], "httpNetworks": ["10.0.0.0/8"],
+    });
+    let objects = rendered(json!({"config": {"grants": [grant]}})).unwrap();
+    let text = own(&objects, "ConfigMap")["data"]["config.yaml"].as_str().unwrap();
+    assert_eq!(Configuration::parse("config.yaml", text).unwrap().trust("local", "a", "b").http().hosts.len(), 1);
+}
+
+#[test]
 fn the_schema_names_what_is_wrong() {
     for (values, place) in [
         (json!({"replicas": 1}), "replicas"),
