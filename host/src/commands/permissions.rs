@@ -56,13 +56,14 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
 fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
     let source = bundle::platform::read_package(&args.package)?;
     let limits = args.limits.overrides().apply(GuestLimits::default());
-    let components = source.below("hooks/").filter(|path| path.ends_with(".wasm")).filter_map(|path| source.get(path));
+    let components = source.iter().filter(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm"));
     // The survey has already reported a component that cannot be read.
-    let facts = components.filter_map(|wasm| barbless_sandbox::facts(wasm, &limits).ok());
+    let facts = components.filter_map(|(_, wasm)| barbless_sandbox::facts(wasm, &limits).ok());
     let imported = BTreeSet::from_iter(facts.flat_map(|it| it.interfaces).filter(|it| !it.is_default()));
     let imported = Vec::from_iter(imported.iter().map(|it| it.as_str()));
     let interfaces = (!imported.is_empty()).then(|| format!("extraInterfaces: [{}]", imported.join(", ")));
-    let manifest = source.manifest_file().and_then(|file| Document::parse(file, &source.text(file)?.ok()?).ok());
+    let manifest =
+        source.manifest_file().and_then(|file| Document::parse(file, str::from_utf8(source.get(file)?).ok()?).ok());
     let hosts = manifest.and_then(|it| Some(format!("httpHosts: {}", it.value.get("httpHosts")?)));
     Ok(interfaces.into_iter().chain(hosts).collect())
 }
