@@ -59,7 +59,7 @@ pub struct GuestLimits {
 }
 
 /// Bytes of a component. One of Go hooks with a Kubernetes client has about half as many.
-pub const COMPONENT_BYTES: u64 = 96 << 20;
+pub const COMPONENT_BYTES: u64 = 160 << 20;
 
 impl Default for GuestLimits {
     fn default() -> Self {

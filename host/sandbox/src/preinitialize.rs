@@ -5,6 +5,8 @@ use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 
 /// About a minute of instructions.
 const FUEL: u64 = 100_000_000_000;
+/// Unoptimised code has a stack slot for every value, so a large initialiser needs megabytes.
+const STACK_BYTES: usize = 256 << 20;
 
 /// Calls `_initialize` and `wizer-initialize`, and returns a module that starts in the state that they leave. Log lines
 /// are dropped. It compiles in this process, so use it only for a module that the caller has built.
@@ -21,6 +23,7 @@ async fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let mut config = Config::new();
     // The code runs once, so compiling quickly matters more.
     config.cranelift_opt_level(OptLevel::None).cranelift_regalloc_algorithm(RegallocAlgorithm::SinglePass);
+    config.max_wasm_stack(STACK_BYTES).async_stack_size(STACK_BYTES + (2 << 20));
     let engine = Engine::new(config.consume_fuel(true))?;
     let module = Module::new(&engine, instrumented)?;
     let mut linker = Linker::new(&engine);
@@ -34,9 +37,9 @@ async fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     linker.define_unknown_imports_as_traps(&module)?;
     let mut store = Store::new(&engine, ());
     store.set_fuel(FUEL)?;
-    let instance = linker.instantiate(&mut store, &module)?;
+    let instance = linker.instantiate_async(&mut store, &module).await?;
     for name in ["_initialize", wizer.get_init_func()] {
-        instance.get_typed_func::<(), ()>(&mut store, name)?.call(&mut store, ())?;
+        instance.get_typed_func::<(), ()>(&mut store, name)?.call_async(&mut store, ()).await?;
     }
     wizer.snapshot(&context, &mut Initialized { store, instance }).await
 }
@@ -63,5 +66,23 @@ impl InstanceState for Initialized {
         if let Some(memory) = self.instance.get_memory(&mut self.store, name) {
             contents(memory.data(&self.store));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[tokio::test]
+    async fn an_initialiser_may_use_more_stack_than_a_run() {
+        let text = r#"(module
+            (memory 1)
+            (func $depth (param i32) (result i32)
+                (if (result i32) (local.get 0)
+                    (then (i32.add (i32.const 1) (call $depth (i32.sub (local.get 0) (i32.const 1)))))
+                    (else (i32.const 0))))
+            (func (export "_initialize"))
+            (func (export "wizer-initialize") (i32.store (i32.const 0) (call $depth (i32.const 0x030201)))))"#;
+        let module = super::preinitialize(&wat::parse_str(text).unwrap()).await.unwrap();
+        // A data segment of three bytes with the depth.
+        assert!(module.windows(4).any(|it| it == [3, 1, 2, 3]), "{module:?}");
     }
 }
