@@ -80,7 +80,9 @@ async fn loaded(bytes: &[u8], package: &PackageSource, limits: LimitOverrides) -
             let refused = Filters::read(&sandbox, &turns, &checked, &configurations).await.err();
             problems.extend(refused.iter().flat_map(each));
         }
-        Err(_) if component.hooks().is_empty() && component.has(World::CheckEnabled) => {}
+        Err(_)
+            if component.hooks().is_empty()
+                && (component.has(World::CheckEnabled) || component.has(World::CheckSettings)) => {}
         Err(more) => problems.extend(more.iter().map(with_hint)),
     }
     Ok(Facts {
