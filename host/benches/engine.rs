@@ -61,7 +61,8 @@ async fn main() {
     let id = ApplicationId::new("default", "bench").unwrap();
     cluster.create_application(&id, "bench", "1.0.0", &json!({})).await.unwrap();
     for name in ["web-0", "web-1"] {
-        let metadata = json!({"name": name, "labels": {"app": "web"}});
+        // Without an owner, another hook of the component would patch the Pod.
+        let metadata = json!({"name": name, "labels": {"app": "web", "owner": "bench"}});
         let spec = json!({"containers": [{"name": "web", "image": "example.com/web:1.27.3"}]});
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
         cluster.apply_object("bench", "default", &pod).await.unwrap();
