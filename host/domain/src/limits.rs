@@ -58,7 +58,7 @@ pub struct GuestLimits {
     pub compile_memory_bytes: u64,
 }
 
-/// Bytes of a component. One of Go hooks with a Kubernetes client has about half as many.
+/// Bytes of a component. Go hooks usually have 45 MB, and over 100 MB if a dependency uses `text/template`.
 pub const COMPONENT_BYTES: u64 = 160 << 20;
 
 impl Default for GuestLimits {

@@ -127,6 +127,12 @@ impl Component {
         &self.0.hooks
     }
 
+    /// Whether it is a program whose hooks all lack a binding. Loading it has warned about each.
+    #[must_use]
+    pub fn has_only_unbound_hooks(&self) -> bool {
+        self.0.hooks.is_empty() && !self.0.process_names.is_empty()
+    }
+
     pub(crate) fn process_names(&self) -> &[String] {
         &self.0.process_names
     }

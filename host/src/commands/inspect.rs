@@ -83,6 +83,7 @@ async fn loaded(bytes: &[u8], package: &PackageSource, limits: LimitOverrides) -
         Err(_)
             if component.hooks().is_empty()
                 && (component.has(World::CheckEnabled) || component.has(World::CheckSettings)) => {}
+        Err(_) if component.has_only_unbound_hooks() => {}
         Err(more) => problems.extend(more.iter().map(with_hint)),
     }
     Ok(Facts {

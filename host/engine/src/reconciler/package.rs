@@ -133,7 +133,7 @@ async fn link(context: &Context, compiled: Compiled, loan: Loan) -> Result<Loade
             enablers.push(Arc::clone(&linked));
         }
         // A Go program can consist of a settings check.
-        if !((decides || checks_settings) && declared.is_empty()) {
+        if !((decides || checks_settings || component.has_only_unbound_hooks()) && declared.is_empty()) {
             declarations.push(ComponentDeclarations {
                 component: path.clone(),
                 hooks: declared,
