@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::external::http::{HostPattern, HttpGrant, Network};
+use crate::grant::policy::{Enforcement, PodSecurity, Policy};
 use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::dns_label;
 use crate::limits::LimitOverrides;
@@ -30,6 +31,8 @@ pub struct Configuration {
     pub platform: Platform,
     /// PVCs, Namespaces and CRDs are deleted without approval.
     pub unattended_deletion: bool,
+    enforcement: Enforcement,
+    allowed_packages: Vec<AllowedPackages>,
     limits: LimitOverrides,
     grants: Vec<(Rule, LimitOverrides)>,
     /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
@@ -47,6 +50,7 @@ pub struct Trust {
     interfaces: Option<BTreeSet<Interface>>,
     extra_interfaces: BTreeSet<Interface>,
     http: HttpGrant,
+    policy: Policy,
     default_limits: LimitOverrides,
     granted_limits: LimitOverrides,
     /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
@@ -74,21 +78,41 @@ impl Trust {
         &self.http
     }
 
+    /// The rules for the content of what the application writes.
+    #[must_use]
+    pub fn policy(&self) -> Policy {
+        self.policy
+    }
+
     /// Reads a file with one grant, as `--grants` takes it.
     ///
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 7] =
-            ["asRequested", "permissions", "interfaces", "extraInterfaces", "httpHosts", "httpNetworks", "limits"];
+        const KEYS: [&str; 10] = [
+            "asRequested",
+            "permissions",
+            "interfaces",
+            "extraInterfaces",
+            "httpHosts",
+            "httpNetworks",
+            "limits",
+            "podSecurity",
+            "externalIPs",
+            "enforcement",
+        ];
         let mut reader = Reader::new(document);
         reader.object(&At { pointer: String::new(), value: &document.value }, &KEYS);
         let mut reading = Reading { document, problems: reader.problems, is_operator_file: false };
-        let rule = reading.problems.is_empty().then(|| reading.part::<Rule>("", &document.value)).flatten();
+        let mut fields = document.value.clone();
+        let enforcement = fields.as_object_mut().and_then(|it| it.remove("enforcement"));
+        let rule = reading.problems.is_empty().then(|| reading.part::<Rule>("", &fields)).flatten();
+        let enforcement = enforcement.and_then(|it| reading.part("/enforcement", &it)).unwrap_or_default();
         let limits = reading.limits("/limits", rule.as_ref().and_then(|it| it.limits.as_ref()));
         match rule {
             Some(rule) if reading.problems.is_empty() => {
-                Ok(Self { across_namespaces: rule.as_requested, ..rule.trust(LimitOverrides::default(), limits) })
+                let across_namespaces = rule.as_requested;
+                Ok(Self { across_namespaces, ..rule.trust(enforcement, LimitOverrides::default(), limits) })
             }
             _ => Err(reading.problems),
         }
@@ -110,6 +134,17 @@ struct File {
     grants: Option<Vec<Value>>,
     unattended_deletion: Option<Value>,
     limits: Option<Value>,
+    enforcement: Option<Value>,
+    allowed_packages: Option<Vec<Value>>,
+}
+
+/// A namespace that such rules select may install only what one of them lists.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object")]
+struct AllowedPackages {
+    namespaces: Vec<String>,
+    packages: Vec<String>,
+    repositories: Option<Vec<String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -140,13 +175,23 @@ struct Rule {
     http_hosts: Vec<HostPattern>,
     #[serde(default)]
     http_networks: Vec<Network>,
+    #[serde(default)]
+    pod_security: PodSecurity,
+    #[serde(default, rename = "externalIPs")]
+    external_ips: bool,
     service_account: Option<String>,
     limits: Option<Value>,
 }
 
 impl Rule {
-    fn trust(self, default_limits: LimitOverrides, granted_limits: LimitOverrides) -> Trust {
+    fn trust(self, enforcement: Enforcement, default_limits: LimitOverrides, granted_limits: LimitOverrides) -> Trust {
         Trust {
+            policy: Policy {
+                enforcement,
+                pod_security: self.pod_security,
+                external_ips: self.external_ips,
+                is_excluded: false,
+            },
             as_requested: self.as_requested,
             across_namespaces: self.as_requested && !self.modules.is_empty(),
             permissions: self.permissions,
@@ -186,6 +231,10 @@ impl Configuration {
         let unattended_deletion =
             file.unattended_deletion.and_then(|it| reading.part("/unattendedDeletion", &it)).unwrap_or(false);
         let limits = reading.limits("/limits", file.limits.as_ref());
+        let enforcement = file.enforcement.and_then(|it| reading.part("/enforcement", &it)).unwrap_or_default();
+        let rules = file.allowed_packages.iter().flatten().enumerate();
+        let allowed_packages =
+            rules.filter_map(|(index, rule)| reading.part(&format!("/allowedPackages/{index}"), rule)).collect();
         let mut grants = Vec::new();
         for (index, rule) in file.grants.iter().flatten().enumerate() {
             let Some(rule) = reading.part::<Rule>(&format!("/grants/{index}"), rule) else { continue };
@@ -204,7 +253,7 @@ impl Configuration {
             grants.push((rule, limits));
         }
         if reading.problems.is_empty() {
-            Ok(Self { platform, unattended_deletion, limits, grants, removed_modules })
+            Ok(Self { platform, unattended_deletion, enforcement, allowed_packages, limits, grants, removed_modules })
         } else {
             Err(reading.problems)
         }
@@ -225,14 +274,25 @@ impl Configuration {
         self.removed_modules.clone().map(listed).unwrap_or_default()
     }
 
+    /// Which violations of the policy are denied.
+    #[must_use]
+    pub fn enforcement(&self) -> Enforcement {
+        self.enforcement
+    }
+
     /// What the first rule that matches says of an application.
     #[must_use]
     pub fn trust(&self, repository: &str, package: &str, namespace: &str) -> Trust {
-        self.first(|rule| {
-            any(&rule.packages, package)
-                && rule.repositories.as_ref().is_none_or(|it| any(it, repository))
-                && rule.namespaces.as_ref().is_none_or(|it| any(it, namespace))
-        })
+        let selects = |packages: &[String], repositories: &Option<Vec<String>>| {
+            any(packages, package) && repositories.as_ref().is_none_or(|it| any(it, repository))
+        };
+        let mut trust = self.first(|rule| {
+            selects(&rule.packages, &rule.repositories) && rule.namespaces.as_ref().is_none_or(|it| any(it, namespace))
+        });
+        let mut rules = self.allowed_packages.iter().filter(|rule| any(&rule.namespaces, namespace)).peekable();
+        trust.policy.is_excluded =
+            rules.peek().is_some() && !rules.any(|rule| selects(&rule.packages, &rule.repositories));
+        trust
     }
 
     /// What the first rule that matches says of a module, or of `global`.
@@ -244,9 +304,10 @@ impl Configuration {
     fn first(&self, matches: impl Fn(&Rule) -> bool) -> Trust {
         let default_limits = self.limits.clone();
         let Some((rule, granted_limits)) = self.grants.iter().find(|(rule, _)| matches(rule)).cloned() else {
-            return Trust { default_limits, ..Trust::default() };
+            let policy = Policy { enforcement: self.enforcement, ..Policy::default() };
+            return Trust { policy, default_limits, ..Trust::default() };
         };
-        rule.trust(default_limits, granted_limits)
+        rule.trust(self.enforcement, default_limits, granted_limits)
     }
 }
 
@@ -308,8 +369,8 @@ impl Reading<'_> {
             return self.problems.push(problem.hint("see docs/operating/grants.md"));
         }
         self.problems.push(problem.hint(format!(
-            "the file has `kind: {KIND}`, `platform`, `grants`, `limits` and `unattendedDeletion`: see \
-             docs/operating/operator.md"
+            "the file has `kind: {KIND}`, `platform`, `grants`, `enforcement`, `allowedPackages`, `limits` and \
+             `unattendedDeletion`: see docs/operating/operator.md"
         )));
     }
 }

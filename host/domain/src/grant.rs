@@ -12,8 +12,7 @@
 //!
 //! **What `*` does not cover.** A permission for rbac.authorization.k8s.io, certificates.k8s.io,
 //! admissionregistration.k8s.io and apiregistration.k8s.io has to name the group and the kind: who may write these may
-//! give rights to others. Workload kinds are ordinary kinds, but a Pod runs with the rights of any ServiceAccount of its
-//! namespace; only admission in the cluster bounds what it may be.
+//! give rights to others. Workload kinds are ordinary kinds; [`policy`] bounds what their Pods may be.
 //!
 //! **Modules** reach the namespaces that a permission lists. No pattern with `*` stands for the namespace of the operator,
 //! nor for the Namespace objects of that and of the one that modules share. What a wide watch or list brings all the same
@@ -33,6 +32,7 @@ mod kinds;
 pub mod needs;
 mod object;
 mod patch;
+pub mod policy;
 mod reach;
 #[cfg(test)]
 mod tests;
@@ -158,6 +158,8 @@ pub enum Verb {
     Validate,
     /// See, refuse and change them, by a mutating webhook.
     Mutate,
+    /// Refer to a ServiceAccount, Secret or PVC that the application does not own.
+    Use,
 }
 
 impl Verb {
@@ -172,6 +174,7 @@ impl Verb {
             Self::Delete => "delete",
             Self::Validate => "validate",
             Self::Mutate => "mutate",
+            Self::Use => "use",
         }
     }
 }

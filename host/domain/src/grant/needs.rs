@@ -20,6 +20,10 @@ pub struct MissingPermission {
 }
 
 impl MissingPermission {
+    pub(super) fn new(message: String, permission: Permission) -> Self {
+        Self { reason: "NotGranted", message, permission }
+    }
+
     /// What a rendered object lacks.
     #[must_use]
     pub fn of_rendered(application: &ApplicationId, grant: &Grant, target: &ObjectRef, source: &str) -> Option<Self> {

@@ -495,8 +495,16 @@ impl<'a> Reader<'a> {
                 })
             });
             let verbs = self.permission_list(&item, "verbs", |verb| {
-                const VERBS: [Verb; 7] =
-                    [Verb::Watch, Verb::Create, Verb::Apply, Verb::Patch, Verb::Delete, Verb::Validate, Verb::Mutate];
+                const VERBS: [Verb; 8] = [
+                    Verb::Watch,
+                    Verb::Create,
+                    Verb::Apply,
+                    Verb::Patch,
+                    Verb::Delete,
+                    Verb::Validate,
+                    Verb::Mutate,
+                    Verb::Use,
+                ];
                 VERBS.into_iter().find(|known| known.as_str() == verb).ok_or_else(|| {
                     let known = VERBS.map(Verb::as_str);
                     let hint = match (verb, nearest(verb, &known)) {

@@ -388,8 +388,18 @@ pub const AREAS: &[Area] = &[
         row("HostObject", Denied, "The object belongs to Barbless itself, or is or refers to a release record."),
         row("InterfaceNotGranted", Denied, "The component imports a host interface that is not granted.")
             .fix("Add it to `extraInterfaces` in the grant."),
+        row("NamespaceOfOperator", Denied, "The Application is in the operator's namespace.")
+            .fix("Install it in another namespace."),
         row("NotGranted", Denied, "The grant lacks a permission that a hook or template needs.")
             .fix("Add the permission from the message to the manifest and to the grant."),
+        row("PackageNotAllowed", Denied, "`allowedPackages` does not list the package for this namespace."),
+        row("PodSecurityNotGranted", Denied, "A Pod or Pod template exceeds the Pod Security level of the grant.")
+            .fix("Change the Pod, or set `podSecurity` in the grant."),
+        row("PolicyNotEnforced", Denied,
+            "A warning: the application uses something that is not granted, and is exempt or only audited.")
+            .fix("Add the grant from the message."),
+        row("RecordNotAuthentic", Denied, "A release record has no valid signature, so it is not used.")
+            .fix("Restore the record or the operator's key, or have the operator sign the record."),
     ] },
     Area { title: "Operations of hooks", reasons: &[
         row("BadBinding", Failed,

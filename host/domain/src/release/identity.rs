@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::adoption::PinnedAnnotation;
 use super::rendering::RenderContext;
+use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
 
 /// The inputs of rendering that come from the release itself.
@@ -41,6 +42,9 @@ pub struct ReleaseIdentity {
     /// How the manifests were rendered.
     #[serde(default)]
     pub render: Option<RenderContext>,
+    /// What the release may use without a grant. Absent in a release from before the policy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exemptions: Option<Exemptions>,
 }
 
 impl ReleaseIdentity {
@@ -57,6 +61,7 @@ impl ReleaseIdentity {
             rotations: BTreeSet::new(),
             secret_settings: BTreeSet::new(),
             render: None,
+            exemptions: None,
         }
     }
 
