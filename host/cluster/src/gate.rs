@@ -93,7 +93,7 @@ impl Cluster {
             }
         });
         let client = kube::Client::new(service, self.client().default_namespace());
-        Self { host: Some(Arc::new(self.clone())), ..Self::new(client) }
+        Self { host: Some(Arc::new(self.clone())), record_key: Arc::clone(&self.record_key), ..Self::new(client) }
     }
 }
 

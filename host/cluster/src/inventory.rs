@@ -86,16 +86,16 @@ impl Cluster {
     /// version of the API that is no longer served is named under one that is: it is the same object. A kind that is not
     /// served under any version stays as it is.
     ///
-    /// Only the deployed revision vouches for its objects. Any other may list a name that it never applied, or that somebody
+    /// Only an authentic deployed revision vouches for its objects. Any other may list a name that it never applied, or that somebody
     /// has reused since, so its objects count only if they exist and carry the marks of the release.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn inventory_of(&self, history: &[Record]) -> Result<Vec<InventoryItem>, Error> {
         let Some(application) = history.last().map(|it| &it.application) else { return Ok(Vec::new()) };
-        let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+        let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).filter(|it| it.is_authentic());
         let vouched: BTreeSet<_> =
-            deployed.into_iter().flat_map(Record::inventory).map(|it| hook_identity(&it.target)).collect();
+            deployed.into_iter().flat_map(|it| &it.objects).map(|it| hook_identity(&it.target)).collect();
         // An uninstall neither adopts nor deletes a kept object, but must see it to leave its Namespace.
         let is_uninstalling = history.last().is_some_and(|it| it.status == ReleaseStatus::Uninstalling);
         let items = Record::inventory_of(history).into_iter().map(|item| {

@@ -51,11 +51,11 @@ pub use gate::Fence;
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};
-pub use perform::{Jq, JqFailure};
+pub use perform::{Jq, JqFailure, WriteCheck};
 pub use preview::{Foreseen, ForeseenOperation, PlannedChange, Role, SettledField, harmless};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
-    SuspendedRelease, adopt_fields, helm_marks,
+    SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
@@ -75,6 +75,10 @@ pub struct Cluster {
     application_uid: Option<Arc<str>>,
     /// See [`Self::with_verified_hooks`].
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
+    /// See [`Self::load_record_key`].
+    record_key: Arc<OnceLock<record::RecordKey>>,
+    /// See [`Self::with_write_check`].
+    write_check: Option<Arc<dyn WriteCheck>>,
 }
 
 struct Inner {
@@ -101,6 +105,8 @@ impl Cluster {
             host: None,
             application_uid: None,
             verified_hooks: None,
+            record_key: Arc::default(),
+            write_check: None,
             inner: Arc::new(Inner {
                 client: retry::with_retries(&client),
                 plain: client,

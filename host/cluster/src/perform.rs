@@ -6,11 +6,14 @@
 //! exactly what was checked. Another writer in between means: read again, decide again.
 
 use std::fmt;
+use std::sync::Arc;
 
-use barbless_domain::grant::{self, Denial, INSTANCE_LABEL, Scope};
+use barbless_domain::event::Failure;
+use barbless_domain::grant::{self, Denial, INSTANCE_LABEL, Scope, policy};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::limits::OWNERS_PER_OBJECT;
 use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
+use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 
 use crate::Cluster;
@@ -25,11 +28,24 @@ mod patch;
 
 pub use jq::{Jq, JqFailure};
 
+/// Checks the result of an operation before it is written.
+pub trait WriteCheck: Send + Sync {
+    /// `before` is the live object, if there is one.
+    fn check<'a>(
+        &'a self,
+        target: &'a ObjectRef,
+        before: Option<&'a Value>,
+        after: &'a Value,
+    ) -> BoxFuture<'a, Result<(), Failure>>;
+}
+
 /// Why an operation was not done.
 #[derive(Debug)]
 enum Refusal {
     /// It may not.
     Denied(Denial),
+    /// The [`WriteCheck`] failed.
+    Checked(Failure),
     /// It makes no sense.
     Bad { reason: &'static str, message: String },
     /// The API server said no, or nothing.
@@ -67,6 +83,10 @@ impl Refusal {
                 let message = format!("{denial} ({})", denial.hint);
                 OperationResult::Failed { reason: denial.reason, message }
             }
+            Self::Checked(Failure { reason, message, hint, .. }) => {
+                let message = hint.map_or_else(|| message.clone(), |hint| format!("{message} ({hint})"));
+                OperationResult::Failed { reason, message }
+            }
             Self::Bad { reason, message } => {
                 OperationResult::Failed { reason: reason.to_owned(), message: format!("{operation}: {message}") }
             }
@@ -82,6 +102,12 @@ impl Refusal {
 }
 
 impl Cluster {
+    /// The same connection, on which [`Self::perform`] writes only what passes this check.
+    #[must_use]
+    pub fn with_write_check(&self, check: Arc<dyn WriteCheck>) -> Self {
+        Self { write_check: Some(check), ..self.clone() }
+    }
+
     /// Carries out an operation of a hook of `application`, as field manager `manager`; `jq` evaluates the program of a
     /// jq patch.
     ///
@@ -307,7 +333,30 @@ impl Work<'_> {
         Ok(live)
     }
 
+    async fn check_write(&self, before: Option<&Value>, after: &Value) -> Result<(), Refusal> {
+        // Neither status nor scale can change a spec that the policy looks at.
+        let Some(check) = self.cluster.write_check.as_ref().filter(|_| self.operation.subresource.is_none()) else {
+            return Ok(());
+        };
+        check.check(&self.operation.target, before, after).await.map_err(Refusal::Checked)
+    }
+
+    /// The API server merges an apply into the live object, so a dry run has to show the resulting Pod template.
+    async fn check_apply(&self, live: Option<&Value>, object: &Value) -> Result<(), Refusal> {
+        let is_merged = live.is_some() && self.operation.subresource.is_none();
+        if !is_merged || self.cluster.write_check.is_none() || !policy::has_pod_template(&self.operation.target) {
+            return self.check_write(live, object).await;
+        }
+        let dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
+        match dry_run.apply_in(&self.target(), None, self.manager, false, object).await {
+            Ok(merged) => self.check_write(live, &merged).await,
+            Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     async fn create(&self, object: &Value, exists_is_fine: bool) -> Outcome {
+        self.check_write(None, object).await?;
         self.check_owners(object, None).await?;
         match self.cluster.create_in(&self.target(), self.manager, object).await {
             Ok(made) => Ok(Performed::made(made)),
@@ -321,6 +370,7 @@ impl Work<'_> {
             if self.operation.subresource.is_some() {
                 return self.missing();
             }
+            self.check_write(None, object).await?;
             self.check_owners(object, None).await?;
             return match self.cluster.create_in(&self.target(), self.manager, object).await {
                 Ok(made) => Ok(Performed::made(made)),
@@ -349,6 +399,7 @@ impl Work<'_> {
             None if self.operation.subresource.is_some() => return self.missing(),
             None => {}
         }
+        Box::pin(self.check_apply(live.as_ref(), &object)).await?;
         let subresource = self.operation.subresource.map(Subresource::as_str);
         let applied = self.cluster.apply_in(&self.target(), subresource, self.manager, false, &object).await.map_err(
             |error| {
@@ -386,6 +437,7 @@ impl Work<'_> {
     /// takes the place of: the live object, or its scale.
     async fn replace(&self, live: &Value, before: &Value, mut after: Value) -> Outcome {
         grant::check_result(self.application, self.operation, before, &after).into_result()?;
+        self.check_write(Some(before), &after).await?;
         // Also for `status`: the API server takes metadata of built-in kinds from there too.
         if self.operation.subresource != Some(Subresource::Scale) {
             self.check_owners(&after, Some(live)).await?;

@@ -29,11 +29,15 @@ mod codec;
 mod fields;
 mod identity;
 mod manifest;
+mod signature;
 mod store;
 mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
+pub(crate) use signature::RecordKey;
+pub use signature::SIGN_RECORDS;
+use signature::Signature;
 pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
@@ -89,6 +93,7 @@ pub struct Record {
     pub written_by_helm: bool,
     /// The JSON as it is stored.
     document: Map<String, Value>,
+    signature: Signature,
 }
 
 /// A Helm hook of a revision, and what became of it.
@@ -278,6 +283,7 @@ impl Record {
             maintenance: plan.objects().any(|it| label(&it.object, MAINTENANCE_LABEL).is_some()),
             written_by_helm: false,
             document: Map::new(),
+            signature: Signature::Unchecked,
         };
         record.document = codec::document(&record);
         record
@@ -288,6 +294,7 @@ impl Record {
         let mut document = std::mem::take(&mut self.document);
         codec::update(&mut document, self);
         self.document = document;
+        self.sign();
         codec::pack(&self.document).map_err(|error| {
             RecordError::Request(Error::Malformed {
                 object: format!("release {}", self.application),
@@ -517,6 +524,7 @@ impl Cluster {
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let out_of_reach = self.out_of_reach(&new.plan.prune).await?;
         let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
+        record.signature = self.record_key.get().cloned().map_or(Signature::Unchecked, Signature::Valid);
         if let Some(identity) = identity {
             record.set_identity(identity);
         }

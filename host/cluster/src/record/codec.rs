@@ -280,6 +280,7 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
         objects,
         hooks,
         document,
+        signature: super::Signature::Unchecked,
     })
 }
 

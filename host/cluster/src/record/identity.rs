@@ -32,7 +32,7 @@ impl Record {
 
     /// The records that we wrote or Helm copied, with the most recent state first.
     fn by_recency(history: &[Self]) -> impl Iterator<Item = &Self> {
-        let mut records: Vec<_> = history.iter().filter(|it| !it.has_templates()).collect();
+        let mut records: Vec<_> = history.iter().filter(|it| !it.has_templates() && it.is_authentic()).collect();
         records.sort_by_cached_key(|it| match it.written_by_helm {
             true => chart_files::read(&it.document, ORIGIN_FILE),
             false => Some(it.revision),
@@ -67,7 +67,7 @@ impl Record {
     }
 
     /// Whether Helm rendered this revision, and did not just copy or rewrite one of ours.
-    fn is_rendered_by_helm(&self) -> bool {
+    pub(super) fn is_rendered_by_helm(&self) -> bool {
         let is_labelled = || self.objects.iter().any(|it| label(&it.object, INSTANCE_LABEL).is_some());
         self.written_by_helm && self.identity().is_none() && (self.has_templates() || !is_labelled())
     }

@@ -166,13 +166,16 @@ impl Cluster {
         application: &ApplicationId,
         mut holders: Vec<Value>,
     ) -> Result<Vec<Stored>, Error> {
-        let id = application.clone();
+        let (id, key) = (application.clone(), self.record_key.get().cloned());
         let decode = move || {
             holders.sort_by_key(|holder| std::cmp::Reverse(revision_of(holder)));
             let numbered = holders.into_iter().enumerate();
             let mut stored: Vec<Stored> =
                 numbered.filter_map(|(index, holder)| Stored::of(&id, holder, index < RECORDS_READ)).collect();
             stored.reverse();
+            if let Some(key) = key {
+                stored.iter_mut().filter_map(|it| it.record.as_mut()).for_each(|record| record.verify(&key));
+            }
             stored
         };
         tokio::task::spawn_blocking(decode).await.map_err(|error| Error::Malformed {

@@ -6,13 +6,14 @@ use barbless_domain::values::Patches;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Record, chart_files, store};
+use super::{Record, RecordKey, chart_files, store};
 use crate::Cluster;
 use crate::application::reference;
 use crate::error::Error;
-use crate::request::{Target, metadata};
+use crate::request::{Target, annotation, metadata};
 
 const KEY: &str = "barbless-release.json";
+const SIGNATURE: &str = "packages.deckhouse.io/signature";
 
 /// What outlives the records of a suspended release.
 #[derive(Clone, Serialize, Deserialize)]
@@ -28,6 +29,9 @@ pub struct SuspendedRelease {
     /// Its manifests, for templates that keep a value with `lookup`.
     #[serde(default)]
     pub manifests: Vec<Value>,
+    /// Whether it lacks a valid signature.
+    #[serde(skip)]
+    pub is_forged: bool,
 }
 
 impl SuspendedRelease {
@@ -35,7 +39,12 @@ impl SuspendedRelease {
     #[must_use]
     pub fn of(history: &[Record]) -> Option<Self> {
         let manifests = Record::manifests_of(history).into_iter().map(|it| it.object).collect();
-        Some(Self { identity: Record::identity_of(history)?, hook_values: Record::patches_of(history), manifests })
+        Some(Self {
+            identity: Record::identity_of(history)?,
+            hook_values: Record::patches_of(history),
+            manifests,
+            is_forged: false,
+        })
     }
 }
 
@@ -63,6 +72,9 @@ impl Cluster {
             "metadata": {"name": target.name, "namespace": target.namespace},
             "data": {KEY: chart_files::encode(&json!(release))},
         });
+        if let Some(key) = self.record_key.get() {
+            secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
+        }
         if !application.is_module() {
             let owner = self.get(&reference(application)).await?;
             let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
@@ -88,10 +100,26 @@ impl Cluster {
         {
             return Ok(None);
         }
-        chart_files::decode(&secret["data"][KEY]).map(Some).ok_or_else(|| Error::Malformed {
-            object: target.to_string(),
-            why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
+        let (content, signature) = (&secret["data"][KEY], annotation(&secret, SIGNATURE).unwrap_or_default());
+        let is_forged = self.record_key.get().is_some_and(|key| !key.verifies(application, content, signature));
+        chart_files::decode(content).map(|release| Some(SuspendedRelease { is_forged, ..release })).ok_or_else(|| {
+            Error::Malformed {
+                object: target.to_string(),
+                why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
+            }
         })
+    }
+
+    pub(super) async fn sign_suspended_release(
+        &self,
+        application: &ApplicationId,
+        key: &RecordKey,
+    ) -> Result<(), Error> {
+        let target = secret_ref(application);
+        let Some(secret) = self.get(&target).await? else { return Ok(()) };
+        let patch = json!({"metadata": {"annotations": {SIGNATURE: key.sign(application, &secret["data"][KEY])}}});
+        let resource = self.resolve(&target.gvk).await?;
+        self.merge_in(&Target { resource: &resource, object: &target }, store::MANAGER, &patch).await.map(drop)
     }
 
     /// Deletes the saved state, once a release record has it again.
