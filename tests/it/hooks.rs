@@ -8,6 +8,7 @@ mod evictions;
 mod jq;
 mod operate;
 mod patches;
+mod pod_security;
 mod policies;
 mod queues;
 mod values;

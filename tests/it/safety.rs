@@ -13,4 +13,7 @@ mod local_failures;
 mod local_files;
 mod mistakes;
 mod namespaces;
+mod pod_security;
+mod policy;
+mod records;
 mod settings_from;

@@ -28,6 +28,7 @@ use election::Election;
 pub(crate) mod applications;
 mod election;
 mod probes;
+mod record_key;
 mod supervisor;
 mod surroundings;
 mod waiting;

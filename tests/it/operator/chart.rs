@@ -5,7 +5,8 @@ use std::sync::Mutex;
 
 use axum::extract::Request;
 use barbless_domain::configuration::Configuration;
-use barbless_template::NoLookup;
+use barbless_domain::grant::policy::Enforcement;
+use barbless_template::{Lookup, NoLookup};
 
 use super::*;
 use crate::release::Site;
@@ -63,6 +64,31 @@ fn the_program_understands_what_the_chart_gives_it() {
     }
     let alerts: Value = serde_saphyr::from_str(include_str!("../../../deploy/chart/files/alerts.yaml")).unwrap();
     assert_eq!(own(&most, "PrometheusRule")["spec"], alerts);
+}
+
+/// A cluster whose operator has this configuration.
+struct Installed(&'static str);
+
+impl Lookup for Installed {
+    fn lookup(&self, _: &str, kind: &str, _: &str, name: &str) -> Result<Value, String> {
+        let is_it = (kind, name) == ("ConfigMap", "barbless") && !self.0.is_empty();
+        Ok(if is_it { json!({"data": {"config.yaml": self.0}}) } else { json!({}) })
+    }
+}
+
+#[test]
+fn a_new_installation_enforces_and_one_from_before_the_policy_does_not() {
+    for (installed, config, expected) in [
+        ("", json!({}), Enforcement::Enforce),
+        ("enforcement: enforce", json!({}), Enforcement::Enforce),
+        ("kind: OperatorConfiguration", json!({}), Enforcement::Compatible),
+        ("", json!({"enforcement": "audit"}), Enforcement::Audit),
+    ] {
+        let rendered = chart(json!({"config": config})).render("barbless-system", 1, &Installed(installed)).unwrap();
+        let objects = Vec::from_iter(rendered.manifests.into_iter().map(|it| it.object));
+        let text = own(&objects, "ConfigMap")["data"]["config.yaml"].as_str().unwrap();
+        assert_eq!(Configuration::parse("config.yaml", text).unwrap().enforcement(), expected, "{installed}");
+    }
 }
 
 #[test]

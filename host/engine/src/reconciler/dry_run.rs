@@ -334,9 +334,10 @@ async fn fate(
         }
         Some(_) => return (checked, PredictedResult::AfterAnother),
     }
-    let manager = hooks::manager_of(&context.instance.id);
+    let manager = barbless_domain::grant::policy::hook_manager(&context.instance.id);
     let jq = jq::Patches::new(context);
-    let foreseen = context.services.cluster.foresee_operation(&context.instance.id, &manager, &checked, &jq).await;
+    let cluster = super::policy::checked_cluster(context, package);
+    let foreseen = cluster.foresee_operation(&context.instance.id, &manager, &checked, &jq).await;
     if !matches!(foreseen.result, OperationResult::Failed { .. } | OperationResult::Skipped) {
         let exists = !matches!(checked.action, Action::Delete { .. });
         changed.insert(checked.target.clone(), exists);

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
+use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
-use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage, ValuesChange};
@@ -216,9 +216,8 @@ async fn settle(
     } else {
         None
     };
-    let manager = manager_of(&context.instance.id);
     let jq = jq::Patches::new(context);
-    let executor = OperationExecutor { context, manager, jq };
+    let executor = OperationExecutor { context, package, jq };
     let (results, interruption) =
         carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
     if let Some(why) = interruption {
@@ -300,11 +299,6 @@ fn without_values(hook: &str) -> Failure {
     )
 }
 
-/// Field manager of what the hooks of an application ask for.
-pub(super) fn manager_of(application: &ApplicationId) -> String {
-    format!("barbless-hooks-{}", application.label())
-}
-
 /// Why the settling of a run ends before it is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Interruption {
@@ -350,15 +344,15 @@ trait Perform: Sync {
 
 /// Applies the operations of an application to its cluster.
 struct OperationExecutor<'a> {
-    context: &'a Context,
-    manager: String,
+    context: &'a Arc<Context>,
+    package: &'a LoadedPackage,
     jq: jq::Patches<'a>,
 }
 
 impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
-        let Context { services, instance, .. } = self.context;
-        Box::pin(services.cluster.perform(&instance.id, &self.manager, operation, &self.jq))
+        let (id, cluster) = (&self.context.instance.id, super::policy::checked_cluster(self.context, self.package));
+        Box::pin(async move { cluster.perform(id, &hook_manager(id), operation, &self.jq).await })
     }
 }
 

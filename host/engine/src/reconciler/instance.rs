@@ -2,7 +2,7 @@
 //!
 //! The locks here are held for moments, never over input or output, and never by two applications.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::Cluster;
@@ -12,6 +12,7 @@ use barbless_domain::effect::Signal;
 use barbless_domain::endpoint::Endpoint;
 use barbless_domain::event::Failure;
 use barbless_domain::external::http::HttpGrant;
+use barbless_domain::grant::policy::{Exemptions, Policy};
 use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
@@ -137,6 +138,11 @@ impl Grants {
         if let Self::Configured(trust) = self { trust.http().clone() } else { HttpGrant::default() }
     }
 
+    /// The rules for the content of writes. Only a configuration can lift them, so only there are they enforced.
+    pub(super) fn policy(&self) -> Policy {
+        if let Self::Configured(trust) = self { trust.policy() } else { Policy::audit() }
+    }
+
     /// The limits that result from these flags and the grant.
     #[must_use]
     pub fn limits(&self, flags: LimitOverrides) -> LimitOverrides {
@@ -158,6 +164,8 @@ pub struct Instance {
     pub auto_grant: Option<super::permissions::AutoGrant>,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
+    /// Whether this application is in the namespace of an operator that also manages other namespaces.
+    pub in_operator_namespace: bool,
     /// Where the webhooks of this module are registered.
     pub registrar: Option<Arc<super::webhooks::Registrar>>,
     pub(super) serving: super::webhooks::Serving,
@@ -229,6 +237,10 @@ pub(super) struct Data {
     pub(super) awaits_records: bool,
     /// When a generated certificate is due for renewal.
     pub(super) next_renewal: Option<Time>,
+    /// What the release may use without a grant.
+    pub(super) exemptions: Exemptions,
+    /// The policy warnings that were reported.
+    pub(super) reported: BTreeSet<String>,
 }
 
 impl Data {
@@ -290,6 +302,7 @@ impl Instance {
             approval: super::approval::Approval::default(),
             auto_grant: None,
             operator_namespace: None,
+            in_operator_namespace: false,
             registrar: None,
             serving: super::webhooks::Serving::default(),
             uid: None,

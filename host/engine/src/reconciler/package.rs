@@ -19,8 +19,7 @@ use serde_json::{Map, Value};
 use super::instance::{LinkedComponent, LoadedPackage};
 use super::jq::Filters;
 use super::library::{Compiled, Loan};
-use super::release::cluster_failure;
-use super::{Context, records};
+use super::{Context, policy, records};
 use crate::progress::Notice;
 use crate::report::failure_of;
 
@@ -56,12 +55,9 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     }
     let mut loaded = link(context, compiled, loan).await?;
     // The package is good; that the API server does not answer passes.
-    let history = context
-        .services
-        .cluster
-        .release_history(&context.instance.id)
-        .await
-        .map_err(|error| transient(cluster_failure(error)))?;
+    let history = records::history(context).await.map_err(transient)?;
+    let suspended = records::suspended_without_records(context, &history).await.map_err(transient)?;
+    policy::admit(context, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     let redactor = &context.instance.redactor;
     for record in deployed.into_iter().chain(history.last()) {
@@ -88,9 +84,10 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
-    let (helm_values, hook_values) = records::values(context, &history).await.map_err(transient)?;
+    let (helm_values, hook_values) = records::values(&history, suspended);
     let mut data = context.instance.data();
-    data.released_settings = history.last().map(|record| record.settings.clone()).unwrap_or_default();
+    data.released_settings =
+        history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
     data.helm_values = helm_values;
     data.recorded = hook_values;
     data.candidate = Some(Arc::new(loaded));
@@ -322,7 +319,8 @@ pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result
     let take_over = context.instance.data().take_over;
     if take_over {
         let history = records::read(context, true).await.map_err(transient)?;
-        (helm_values, _) = records::values(context, &history).await.map_err(transient)?;
+        (helm_values, _) =
+            records::values(&history, records::suspended_without_records(context, &history).await.map_err(transient)?);
     }
     configure_with(context, settings, &helm_values).await
 }

@@ -1,7 +1,9 @@
 //! Reads the history of a release, and the identity that follows from it.
 
-use barbless_cluster::{Record, RecordError, SuspendedRelease};
+use barbless_cluster::{Record, RecordError, SIGN_RECORDS, SuspendedRelease};
 use barbless_domain::event::Failure;
+use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
@@ -9,10 +11,41 @@ use serde_json::{Map, Value};
 use super::Context;
 use super::release::cluster_failure;
 
+/// The name of an application in [`SIGN_RECORDS`].
+#[must_use]
+pub fn signing_name(id: &ApplicationId) -> String {
+    format!("{}/{}", if id.is_module() { "module" } else { id.namespace() }, id.name())
+}
+
+/// The denial of a record without a valid signature. `suffix` ends the name of its Secret.
+pub(super) fn not_authentic(context: &Context, suffix: &str) -> Failure {
+    let id = &context.instance.id;
+    let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.name());
+    Failure::new("RecordNotAuthentic", message).hint(format!(
+        "restore the record or the operator's Secret {RECORD_KEY_SECRET}; or, if the record is correct, annotate that \
+         Secret with {SIGN_RECORDS}={} and restart the operator",
+        signing_name(id)
+    ))
+}
+
+/// The revisions of the application, oldest first. A forged one stops all but a deletion: going on without it would lose the
+/// generated values.
+pub(super) async fn history(context: &Context) -> Result<Vec<Record>, Failure> {
+    let history = context.services.cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
+    match history.iter().rfind(|it| it.is_forged()) {
+        Some(forged) if !is_deleted(context).await => Err(not_authentic(context, &format!("v{}", forged.revision))),
+        _ => Ok(history),
+    }
+}
+
+async fn is_deleted(context: &Context) -> bool {
+    context.instance.deletion_step.lock().await.is_some()
+}
+
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(super) async fn read(context: &Context, take_over: bool) -> Result<Vec<Record>, Failure> {
     let cluster = &context.services.cluster;
-    let mut history = cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
+    let mut history = history(context).await?;
     if (take_over || history.is_empty())
         && let Some(theirs) = cluster.helm_release(&context.instance.id).await.map_err(cluster_failure)?
     {
@@ -33,22 +66,33 @@ pub(super) async fn suspended(context: &Context, history: &[Record]) -> Result<O
     if history.iter().any(|record| record.status == ReleaseStatus::Deployed) {
         return Ok(None);
     }
-    context.services.cluster.suspended_release(&context.instance.id).await.map_err(cluster_failure)
+    match context.services.cluster.suspended_release(&context.instance.id).await.map_err(cluster_failure)? {
+        Some(saved) if saved.is_forged && is_deleted(context).await => Ok(None),
+        Some(saved) if saved.is_forged => Err(not_authentic(context, "suspended")),
+        saved => Ok(saved),
+    }
+}
+
+/// The same, but only if there is no revision at all.
+pub(super) async fn suspended_without_records(
+    context: &Context,
+    history: &[Record],
+) -> Result<Option<SuspendedRelease>, Failure> {
+    if history.is_empty() { suspended(context, history).await } else { Ok(None) }
 }
 
 /// The values that the release has from Helm and from its hooks.
-pub(super) async fn values(context: &Context, history: &[Record]) -> Result<(Map<String, Value>, Patches), Failure> {
-    Ok(match Record::identity_of(history) {
+pub(super) fn values(history: &[Record], suspended: Option<SuspendedRelease>) -> (Map<String, Value>, Patches) {
+    match Record::identity_of(history) {
         Some(identity) => (identity.helm_values, Record::patches_of(history)),
-        None => {
-            suspended(context, history).await?.map(|it| (it.identity.helm_values, it.hook_values)).unwrap_or_default()
-        }
-    })
+        None => suspended.map(|it| (it.identity.helm_values, it.hook_values)).unwrap_or_default(),
+    }
 }
 
 /// Saves what the release needs to resume after its records are deleted.
 pub(super) async fn save_for_resume(context: &Context, history: &[Record]) -> Result<(), Failure> {
-    let Some(mut release) = SuspendedRelease::of(history) else { return Ok(()) };
+    let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
+    let Some(mut release) = release else { return Ok(()) };
     if let Some(values) = context.instance.data().valid_values() {
         release.hook_values = values.patches().clone();
     }

@@ -28,7 +28,7 @@ use super::adoption::Adoption;
 use super::instance::Instance;
 use super::manifests::ReleaseRenderer;
 use super::render::default_release_name;
-use super::{Context, delete_hooks, generated, health, maintenance, permissions, records, terminating};
+use super::{Context, delete_hooks, generated, health, maintenance, permissions, policy, records, terminating};
 use crate::progress::Notice;
 
 /// Field manager of everything that is rendered.
@@ -127,6 +127,8 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         ..input
     });
     let plan = permissions::checked_plan(context, &package.grant, input, made.missing).await?;
+    Box::pin(policy::check_plan(context, &package.grant, &plan)).await?;
+    identity.exemptions = Some(context.instance.data().exemptions.clone());
     let unlabelled = match unlabelled {
         Some(input) => Box::pin(self::plan(context, &package.grant, input)).await?.digest,
         None => plan.digest.clone(),
@@ -353,6 +355,7 @@ async fn roll_back_to(
         Err(_) => {
             let source = context.instance.bundles.fetch(&target.package.1).await?;
             let (compiled, _) = context.services.library.open(&context.services.sandbox, source).await?;
+            policy::admit(context, &compiled.package.manifest.name, history, None).await?;
             (context.instance.grant(&compiled.package), Record::patches_of(history))
         }
     };
@@ -375,8 +378,9 @@ async fn roll_back_to(
         maintenance,
         skip_hooks: false,
     };
-    // The record is a Secret that others may have written: what it asks for is granted, or it is not applied.
+    // The grant may have changed since that revision.
     let plan = Arc::new(plan(context, &grant, input).await?);
+    Box::pin(policy::check_plan(context, &grant, &plan)).await?;
     Box::pin(super::approval::check(context, &plan, &[])).await?;
     let revision = NewRevision {
         plan: &plan,
@@ -419,6 +423,7 @@ async fn deploy(
     if let Some(identity) = &mut identity {
         redactor.add_paths(&identity.secret_settings);
         identity.secret_settings = redactor.paths();
+        identity.exemptions = Some(context.instance.data().exemptions.clone());
     }
     let identity = identity.as_ref();
     redactor.add_settings(revision.settings, None);
@@ -543,8 +548,9 @@ pub(super) async fn uninstall(context: &Arc<Context>, skip_hooks: bool, token: &
 
 async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &CancellationToken) -> Result<(), Stopped> {
     let cluster = &context.services.cluster;
-    let history = cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
+    let history = records::history(context).await?;
     let Some(mut record) = history.last().cloned() else { return Ok(()) };
+    let skip_hooks = skip_hooks || !Box::pin(delete_hooks::may_run(context, &record)).await?;
     records::save_for_resume(context, &history).await?;
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);

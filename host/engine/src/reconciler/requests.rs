@@ -33,9 +33,9 @@ pub(super) async fn roll_back(
     field_conflicts: &str,
     token: &CancellationToken,
 ) -> Answer {
-    let history = match context.services.cluster.release_history(&context.instance.id).await {
+    let history = match super::records::history(context).await {
         Ok(history) => history,
-        Err(error) => return Answer::Failed(cluster_failure(error)),
+        Err(failure) => return Answer::Failed(failure),
     };
     let known: Vec<history::Revision> = history.iter().map(barbless_cluster::Record::revision).collect();
     if let Err(error) = history::rollback_target(&known, revision) {
@@ -46,6 +46,9 @@ pub(super) async fn roll_back(
         |last: &barbless_cluster::Record| last.status == ReleaseStatus::Deployed && last.rollback_of == Some(revision);
     if history.last().is_some_and(done) {
         return Answer::Done;
+    }
+    if history.iter().any(|it| it.revision == revision && !it.is_authentic()) {
+        return Answer::Refused(super::records::not_authentic(context, &format!("v{revision}")));
     }
     if let Err(failure) = super::generated::check_rollback(&history, revision) {
         return Answer::Refused(failure);

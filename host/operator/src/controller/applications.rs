@@ -64,6 +64,7 @@ pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
     stop.run_until_cancelled(Box::pin(async {
         fleet.fresh.cancelled().await;
         super::surroundings::refresh_version(shared, &mut 0).await;
+        super::record_key::prepare(shared).await;
     }))
     .await;
     let mut known: BTreeSet<String> = fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect();

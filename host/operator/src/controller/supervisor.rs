@@ -123,6 +123,8 @@ impl Supervisor {
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.uid = Some(seen.uid.clone());
+        let config = &self.shared.config;
+        instance.in_operator_namespace = seen.id.namespace() == config.namespace && config.watch_namespace.is_none();
         instance.absent_modules = self.absent_modules.clone();
         instance.intervals = self.shared.config.intervals;
         let handle = reconciler::start(services, instance);
@@ -218,7 +220,7 @@ impl Turn {
     }
 }
 
-fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
+pub(super) fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
     let spec = &seen.application.spec;
     configuration.trust(
         spec.package_repository_name.as_deref().unwrap_or(LOCAL),

@@ -1,0 +1,91 @@
+//! Release records are signed, and one without a valid signature is never executed.
+
+use barbless_cluster::SIGN_RECORDS;
+use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+use serde_json::{Value, json};
+
+use super::policy::{configure, shop, workload};
+use crate::operator::{Stage, plain};
+use crate::release::site::{pack, unpack};
+
+async fn edit_records(stage: &Stage, edit: impl Fn(&mut Value)) {
+    for secret in stage.list("Secret", "owner=helm").await {
+        let mut release = unpack(&secret);
+        edit(&mut release);
+        let path = format!("secrets/{}", secret["metadata"]["name"].as_str().unwrap());
+        stage.send("PATCH", "api/v1", &path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
+    }
+}
+
+async fn set_word(stage: &Stage, word: &str) {
+    stage.change("web", json!({"settings": {"word": word}})).await;
+}
+
+#[tokio::test]
+async fn an_edited_record_stops_upgrades_and_neither_runs_hooks_nor_deletes_foreign_objects() {
+    let stage = Stage::new().await;
+    let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: original, annotations: {helm.sh/hook: pre-delete}}}";
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/hook.yaml", hook));
+    stage.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "theirs"}})).await.unwrap();
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    edit_records(&stage, |release| {
+        let manifest = release["manifest"].as_str().unwrap();
+        release["manifest"] = format!("{manifest}{}", manifest.replace("web-config", "theirs")).into();
+        *release = serde_json::from_str(&release.to_string().replace("original", "edited")).unwrap();
+    })
+    .await;
+    set_word(&stage, "new").await;
+    stage.fails_with("web", "RecordNotAuthentic").await;
+    assert_eq!(stage.config_map("web-config").await["data"]["word"], "hello");
+
+    stage.delete("web").await;
+    for (name, exists) in [("web-config", false), ("edited", false), ("theirs", true)] {
+        assert_eq!(stage.config_map(name).await.is_object(), exists, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn an_administrator_can_have_a_record_signed() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    let operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    operator.stop().await;
+    edit_records(&stage, |release| release["config"]["word"] = json!("edited")).await;
+
+    let operator = stage.operator(&[]).await;
+    set_word(&stage, "new").await;
+    stage.fails_with("web", "RecordNotAuthentic").await;
+    operator.stop().await;
+    let request = json!({"metadata": {"annotations": {SIGN_RECORDS: format!("{}/web", stage.api.namespace())}}});
+    stage.send("PATCH", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &request).await.unwrap();
+    let _operator = stage.operator(&[]).await;
+    stage.shows("web", "word", json!("new")).await;
+    let key = stage.object("v1", "Secret", RECORD_KEY_SECRET).await;
+    assert_eq!(key["metadata"]["annotations"][SIGN_RECORDS], Value::Null);
+}
+
+#[tokio::test]
+async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges() {
+    let stage = Stage::new().await;
+    configure(&stage, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
+    for version in ["1.0.0", "2.0.0"] {
+        stage.publish(&shop(version, &workload("agent", json!({"hostPID": true}))));
+    }
+    let operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    operator.stop().await;
+    // 0.1.0 had no key, and stored neither a signature nor exemptions.
+    edit_records(&stage, |release| release["chart"]["files"] = json!([])).await;
+    stage.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+
+    configure(&stage, json!({"enforcement": "enforce"}));
+    let _operator = stage.operator(&[]).await;
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    stage.shows("web", "version", json!("2.0.0")).await;
+    stage.ready("web").await;
+}
