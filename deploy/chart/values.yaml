@@ -18,6 +18,10 @@ config:
   platform: {}
   # What packages may do (docs/operating/grants.md). Without a grant, hooks have no access to the cluster.
   grants: []
+  # enforce, compatible or audit (docs/operating/policy.md). Default: enforce, but compatible after an upgrade from 0.1.0.
+  # enforcement: enforce
+  # Limits the packages that namespaces may install, such as [{namespaces: [team-*], packages: [miniflux]}].
+  # allowedPackages: []
   # Limits of hooks and their compiler, such as {memory: 128Mi, cpuTime: 30s} (docs/reference/limits.md).
   limits: {}
   # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval

@@ -8,7 +8,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless], verbs: [get, update]}
   - {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls, barbless-record-key], verbs: [get, list, watch, update]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [barbless-ca], verbs: [get, list, watch, update]}
   {{- if .Values.modules.enabled }}
   # The address of the leader.
