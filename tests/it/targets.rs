@@ -52,6 +52,10 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "safety::mistakes::a_static_list_does_not_disable_the_modules_of_a_forgotten_folder",
         "its operator watches all namespaces",
     ),
+    (
+        "safety::policy::a_cluster_wide_operator_refuses_applications_in_its_own_namespace",
+        "its operator watches all namespaces",
+    ),
     ("runs::", "are about what is kept of runs, not about the API"),
 ];
 

@@ -100,7 +100,8 @@ impl Operator {
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
         let endpoint = https.as_ref().map(server::Server::endpoint);
         let registrar = Arc::new(Registrar::new(services.cluster.clone(), &config.namespace, endpoint));
-        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence });
+        let being_signed = tokio::sync::watch::Sender::default();
+        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence, being_signed });
         probes.show(&shared);
         let mut tasks = JoinSet::new();
         tasks.spawn(applications::watch_applications(Arc::clone(&shared)));

@@ -1,8 +1,10 @@
 //! The state that all parts of an operator share.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Fence};
+use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::Services;
 use barbless_engine::reconciler::webhooks::Registrar;
 
@@ -26,6 +28,8 @@ pub struct Shared {
     pub fleet: Fleet,
     pub(crate) registrar: Arc<Registrar>,
     pub(crate) fence: Fence,
+    /// They start once their release records are signed.
+    pub(crate) being_signed: tokio::sync::watch::Sender<BTreeSet<ApplicationId>>,
 }
 
 impl Shared {

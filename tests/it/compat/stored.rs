@@ -43,6 +43,8 @@ async fn identities(cluster: &RecordedCluster) -> BTreeMap<String, Value> {
     for kind in ["ConfigMap", "Secret"] {
         objects.extend(cluster.api.list(&Gvk::parse("v1", kind).unwrap(), Some("default"), "!owner").await.unwrap());
     }
+    // The operator shares the application's namespace.
+    objects.retain(|it| it["metadata"]["name"] != barbless_domain::grant::policy::RECORD_KEY_SECRET);
     objects.iter().map(|it| (it["metadata"]["name"].to_string(), it["metadata"]["uid"].clone())).collect()
 }
 

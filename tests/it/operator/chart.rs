@@ -201,7 +201,11 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     stage.publish(&witnessed("shop", "2.0.0", ""));
     let values = json!({
         "watchNamespace": if stage.api.is_real() { namespace } else { "" },
-        "config": {"grants": [{"packages": ["shop"], "asRequested": true}]},
+        // With `enforce`, a cluster-wide operator would refuse an application in its own namespace.
+        "config": {
+            "enforcement": if stage.api.is_real() { "enforce" } else { "compatible" },
+            "grants": [{"packages": ["shop"], "asRequested": true}],
+        },
         "webhook": {"timeoutSeconds": 30},
         // The controllers of the tests' control plane are administrators.
         "protection": {"enabled": true, "exemptGroups": ["system:masters", "system:serviceaccounts:kube-system"]},

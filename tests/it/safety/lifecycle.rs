@@ -99,6 +99,8 @@ async fn only_the_creator_labels_and_purges_a_shared_object() {
         source = source.with(&format!("templates/{name}.yaml"), &map.to_string());
     }
     stage.publish(&source);
+    let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["found"]});
+    stage.configure(&json!({}), &json!([{"packages": ["shop"], "permissions": [permission]}]));
     let found = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "found"}});
     stage.send("POST", "api/v1", "configmaps", &found).await.unwrap();
     let _operator = stage.operator(&[]).await;

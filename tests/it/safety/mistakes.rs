@@ -86,7 +86,7 @@ async fn platform_recovers(site: &Site) {
     recovers(&site.stage).await;
 }
 
-fn config(stage: &Stage, flags: &[&str]) -> Result<Config, Report> {
+pub(super) fn config(stage: &Stage, flags: &[&str]) -> Result<Config, Report> {
     let cli = Cli::try_parse_from(["barbless".to_owned()].into_iter().chain(stage.arguments(flags))).unwrap();
     let Command::Operator(args) = cli.command else { panic!("not an operator") };
     Config::new(&args, stage.api.namespace())

@@ -1,8 +1,10 @@
 //! The policy for the content of writes, through the operator. See `docs/operating/policy.md`.
 
+use barbless::operator::{Config, Operator};
 use barbless_domain::grant::policy::USABLE_BY;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::operator::{Stage, eventually, plain};
 
@@ -105,4 +107,17 @@ async fn an_installed_release_upgrades_with_what_it_has_and_gains_nothing() {
     stage.install("second", "shop", json!({})).await;
     stage.fails_with("second", "PackageNotAllowed").await;
     stage.delete("second").await;
+}
+
+#[tokio::test]
+async fn a_cluster_wide_operator_refuses_applications_in_its_own_namespace() {
+    let stage = Stage::new().await;
+    configure(&stage, json!({"enforcement": "enforce"}));
+    stage.publish(&plain("shop", "1.0.0", ""));
+    let config = Config { watch_namespace: None, ..super::mistakes::config(&stage, &[]).unwrap() };
+    let operator = Box::pin(Operator::start(stage.api.client(), crate::world::sandbox(), config)).await.unwrap();
+    let _running = AbortOnDropHandle::new(tokio::spawn(operator.run(std::future::pending())));
+    stage.install("web", "shop", json!({})).await;
+    stage.fails_with("web", "NamespaceOfOperator").await;
+    stage.delete("web").await;
 }

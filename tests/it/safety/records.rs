@@ -5,7 +5,7 @@ use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use serde_json::{Value, json};
 
 use super::policy::{configure, shop, workload};
-use crate::operator::{Stage, plain};
+use crate::operator::{Stage, eventually, plain};
 use crate::release::site::{pack, unpack};
 
 async fn edit_records(stage: &Stage, edit: impl Fn(&mut Value)) {
@@ -15,6 +15,14 @@ async fn edit_records(stage: &Stage, edit: impl Fn(&mut Value)) {
         let path = format!("secrets/{}", secret["metadata"]["name"].as_str().unwrap());
         stage.send("PATCH", "api/v1", &path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
     }
+}
+
+async fn request_is_done(stage: &Stage) {
+    eventually("the end of the request to sign", async || {
+        let key = stage.object("v1", "Secret", RECORD_KEY_SECRET).await;
+        key["metadata"]["annotations"][SIGN_RECORDS].is_null().then_some(()).ok_or_else(String::new)
+    })
+    .await;
 }
 
 async fn set_word(stage: &Stage, word: &str) {
@@ -53,6 +61,7 @@ async fn an_administrator_can_have_a_record_signed() {
     let operator = stage.operator(&[]).await;
     stage.install("web", "shop", json!({})).await;
     stage.ready("web").await;
+    request_is_done(&stage).await;
     operator.stop().await;
     edit_records(&stage, |release| release["config"]["word"] = json!("edited")).await;
 
@@ -64,8 +73,7 @@ async fn an_administrator_can_have_a_record_signed() {
     stage.send("PATCH", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &request).await.unwrap();
     let _operator = stage.operator(&[]).await;
     stage.shows("web", "word", json!("new")).await;
-    let key = stage.object("v1", "Secret", RECORD_KEY_SECRET).await;
-    assert_eq!(key["metadata"]["annotations"][SIGN_RECORDS], Value::Null);
+    request_is_done(&stage).await;
 }
 
 #[tokio::test]

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
+use barbless_domain::identity::ApplicationId;
 use futures::StreamExt as _;
 use futures::future::{OptionFuture, join};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::record_key;
 use super::supervisor::{STARTING, Supervisor};
 use crate::fleet::{Key, Namespace, ObservedApplication, forget_if_gone};
 use crate::shared::Shared;
@@ -61,17 +63,22 @@ async fn follow(shared: &Shared, listed: &CancellationToken) {
 pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
     fleet.leading.cancel();
-    stop.run_until_cancelled(Box::pin(async {
-        fleet.fresh.cancelled().await;
-        super::surroundings::refresh_version(shared, &mut 0).await;
-        super::record_key::prepare(shared).await;
-    }))
-    .await;
+    let unsigned = stop
+        .run_until_cancelled(Box::pin(async {
+            fleet.fresh.cancelled().await;
+            super::surroundings::refresh_version(shared, &mut 0).await;
+            record_key::load(shared).await
+        }))
+        .await;
     let mut known: BTreeSet<String> = fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect();
     known.extend(shared.modules().into_iter().flat_map(modules::Modules::ids).map(ToString::to_string));
     shared.services.runs.retire_all_but(&known);
-    let modules = OptionFuture::from(shared.modules().map(|modules| module_controller::lead(shared, modules, stop)));
-    join(modules, supervise(shared, stop)).await;
+    let signing = OptionFuture::from(unsigned.flatten().map(|it| Box::pin(record_key::sign_all(shared, it))));
+    let modules = OptionFuture::from(shared.modules().map(async |modules| {
+        stop.run_until_cancelled(record_key::wait(shared, |ids| ids.iter().any(ApplicationId::is_module))).await;
+        module_controller::lead(shared, modules, stop).await;
+    }));
+    join(stop.run_until_cancelled(signing), join(modules, supervise(shared, stop))).await;
 }
 
 /// Gives each application a supervisor, once it is known what the modules provide.

@@ -7,25 +7,35 @@ use barbless_cluster::{Cluster, Error};
 use barbless_domain::grant::policy::Enforcement;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::records::signing_name;
-use futures::StreamExt as _;
+use futures::future::join_all;
+use tokio::sync::watch;
 
-use super::supervisor::{STARTING, trust};
+use super::supervisor::trust;
 use crate::shared::Shared;
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// Attempts for one application. After them it waits for the next leader, so that it does not delay the others.
-const ATTEMPTS: u32 = 3;
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Attempts for one application. After them it starts, reports its own error, and is signed by the next leader.
+const ATTEMPTS: u32 = 3;
+/// After this long the request is narrowed to what is left, so that one application cannot keep `*` in force.
+const NARROW_AFTER: Duration = Duration::from_secs(20);
 
-/// Returns when applications and modules may start.
-pub(super) async fn prepare(shared: &Shared) {
+/// Applications and modules, each with the connection that reads its records.
+type Releases = Vec<(ApplicationId, Cluster)>;
+
+/// Loads the key. Returns the releases to sign, if there is a request.
+pub(super) async fn load(shared: &Shared) -> Option<Releases> {
     let mut pause = PAUSE;
-    while let Err(error) = Box::pin(load_and_sign(shared)).await {
+    loop {
+        let error = match Box::pin(try_load(shared)).await {
+            Ok(releases) => return releases,
+            Err(error) => error,
+        };
         let is_enforced = shared.fleet.configuration().borrow().enforcement() == Enforcement::Enforce;
         // Roles that were written for 0.1.0 do not cover the key.
         if error.code() == Some(403) && !is_enforced {
-            tracing::warn!(error = error.chain(), "release records may not be authenticated: grant access to the key");
-            return;
+            tracing::warn!(error = error.chain(), "release records are not authenticated: grant access to the key");
+            return None;
         }
         tracing::warn!(error = error.chain(), "applications wait for the key of the release records");
         tokio::time::sleep(pause).await;
@@ -33,23 +43,53 @@ pub(super) async fn prepare(shared: &Shared) {
     }
 }
 
-async fn load_and_sign(shared: &Shared) -> Result<(), Error> {
-    let (cluster, namespace) = (&shared.services.cluster, &shared.config.namespace);
+async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
     let mut fresh = [0; 32];
     getrandom::fill(&mut fresh).expect("the system's random number generator answers");
-    let requested = cluster.load_record_key(namespace, fresh).await?;
+    let requested = shared.services.cluster.load_record_key(&shared.config.namespace, fresh).await?;
     if requested.is_empty() {
-        return Ok(());
+        return Ok(None);
     }
     let mut releases = releases(shared).await?;
     releases.retain(|(id, _)| requested.iter().any(|it| it == "*" || *it == signing_name(id)));
-    let work = Vec::from_iter(releases.into_iter().map(|(id, cluster)| Box::pin(sign(id, cluster))));
-    let failed: Vec<_> = futures::stream::iter(work).buffer_unordered(STARTING).collect().await;
-    cluster.set_records_to_sign(namespace, &Vec::from_iter(failed.into_iter().flatten())).await
+    shared.being_signed.send_replace(releases.iter().map(|(id, _)| id.clone()).collect());
+    Ok(Some(releases))
 }
 
-/// Each application and module, with the connection that reads its records.
-async fn releases(shared: &Shared) -> Result<Vec<(ApplicationId, Cluster)>, Error> {
+/// Waits while `selects` holds for the applications that are being signed.
+pub(super) async fn wait(shared: &Shared, selects: impl Fn(&BTreeSet<ApplicationId>) -> bool) {
+    // The sender is in `shared`, so it outlives this.
+    let _ = shared.being_signed.subscribe().wait_for(|ids| !selects(ids)).await;
+}
+
+/// Signs the releases, and removes them from the request.
+pub(super) async fn sign_all(shared: &Shared, releases: Releases) {
+    let left = watch::Sender::new(BTreeSet::from_iter(releases.iter().map(|(id, _)| signing_name(id))));
+    let work = releases.iter().map(|(id, cluster)| {
+        Box::pin(async {
+            if sign(id, cluster).await {
+                left.send_modify(|names| _ = names.remove(&signing_name(id)));
+            }
+            shared.being_signed.send_modify(|ids| _ = ids.remove(id));
+        })
+    });
+    let mut work = join_all(Vec::from_iter(work));
+    let mut is_done = false;
+    loop {
+        is_done = is_done || tokio::time::timeout(NARROW_AFTER, &mut work).await.is_ok();
+        let names = Vec::from_iter(left.borrow().iter().cloned());
+        match shared.services.cluster.set_records_to_sign(&shared.config.namespace, &names).await {
+            Ok(()) if is_done => return,
+            Ok(()) => {}
+            Err(error) => {
+                tracing::warn!(error = error.chain(), "cannot remove the request to sign release records");
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+async fn releases(shared: &Shared) -> Result<Releases, Error> {
     let (cluster, configuration) = (&shared.services.cluster, shared.fleet.configuration().borrow().clone());
     let as_account = |namespace: &str, account: Option<String>| {
         account.map_or_else(|| cluster.clone(), |name| cluster.as_service_account(namespace, &name))
@@ -72,12 +112,12 @@ async fn releases(shared: &Shared) -> Result<Vec<(ApplicationId, Cluster)>, Erro
     Ok(releases)
 }
 
-/// Returns the name of the application if its records could not be signed.
-async fn sign(id: ApplicationId, cluster: Cluster) -> Option<String> {
+/// Returns whether it succeeded.
+async fn sign(id: &ApplicationId, cluster: &Cluster) -> bool {
     for _ in 0..ATTEMPTS {
-        let Err(error) = cluster.sign_records(&id).await else { return None };
+        let Err(error) = cluster.sign_records(id).await else { return true };
         tracing::warn!(application = %id, error = error.chain(), "the release records are not signed yet");
         tokio::time::sleep(PAUSE).await;
     }
-    Some(signing_name(&id))
+    false
 }

@@ -77,6 +77,7 @@ impl Supervisor {
                 self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
             }
             ObservedApplication::Valid(seen) => {
+                super::record_key::wait(&self.shared, |ids| ids.contains(&seen.id)).await;
                 let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
                 match self.claim(&seen.id).await {
                     Ok(Some(seen)) => return Some((seen, turn)),
