@@ -22,8 +22,8 @@ pub(super) fn not_authentic(context: &Context, suffix: &str) -> Failure {
     let id = &context.instance.id;
     let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.name());
     Failure::new("RecordNotAuthentic", message).hint(format!(
-        "restore the record or the operator's Secret {RECORD_KEY_SECRET}; or, if the record is correct, annotate that \
-         Secret with {SIGN_RECORDS}={} and restart the operator",
+        "restore the record, or the operator's key; to trust the record, review it with `helm get all`, run `kubectl \
+         annotate secret {RECORD_KEY_SECRET} {SIGN_RECORDS}={}` in the operator's namespace, and restart the operator",
         signing_name(id)
     ))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, Error};
+use barbless_cluster::{Cluster, Error, SIGN_RECORDS};
 use barbless_domain::grant::policy::Enforcement;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::records::signing_name;
@@ -52,6 +52,16 @@ async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
     }
     let mut releases = releases(shared).await?;
     releases.retain(|(id, _)| requested.iter().any(|it| it == "*" || *it == signing_name(id)));
+    for entry in requested.iter().filter(|it| *it != "*") {
+        if releases.iter().any(|(id, _)| signing_name(id) == *entry) {
+            tracing::info!(application = entry, "trusting the release records as they are");
+        } else {
+            tracing::warn!(entry, "{SIGN_RECORDS} names no application; write NAMESPACE/NAME or module/NAME");
+        }
+    }
+    if !releases.is_empty() {
+        tracing::info!(applications = releases.len(), "signing release records");
+    }
     shared.being_signed.send_replace(releases.iter().map(|(id, _)| id.clone()).collect());
     Ok(Some(releases))
 }
