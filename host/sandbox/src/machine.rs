@@ -74,6 +74,9 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
     // Slots fit the highest limit that a grant can set. That costs only address space; each store enforces its own.
     let slot = |configured: u64, limit: Limit| usize::try_from(configured.max(limit.max())).unwrap_or(usize::MAX);
     let memory = slot(config.limits.memory_bytes, Limit::Memory).next_multiple_of(64 * 1024);
+    // An instance has 32 bytes for each function in a table, and Go puts all of its functions there.
+    let instance_bytes =
+        slot(config.limits.table_elements, Limit::TableElements).saturating_mul(32).saturating_add(1 << 20);
     let scan = PoolingAllocationConfig::is_pagemap_scan_available();
     let mut pool = PoolingAllocationConfig::default();
     pool.total_component_instances(instances)
@@ -86,8 +89,8 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
         .max_tables_per_component(TABLES_MAX)
         .max_memories_per_module(MEMORIES_MAX)
         .max_tables_per_module(TABLES_MAX)
-        .max_component_instance_size(1024 * 1024)
-        .max_core_instance_size(1024 * 1024)
+        .max_component_instance_size(instance_bytes)
+        .max_core_instance_size(instance_bytes)
         .max_memory_size(memory)
         .table_elements(slot(config.limits.table_elements, Limit::TableElements))
         .max_unused_warm_slots(100)

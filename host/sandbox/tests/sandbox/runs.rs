@@ -108,6 +108,13 @@ fn names_of_functions_cannot_move_the_cursor() {
 }
 
 #[test]
+fn an_instance_can_be_as_large_as_that_of_a_go_program_with_the_most_functions() {
+    // Two globals take the space of one function, and compile faster.
+    let globals = "(global (mut i32) (i32.const 0))".repeat(160_000);
+    assert_eq!(run(&Guest::run("").extra(&globals)).end, RunEnd::Ok);
+}
+
+#[test]
 fn guests_that_break_the_rules_of_the_boundary_trap() {
     for (body, what) in [
         ("i32.const 1 i32.const -16 i32.const 100 i32.const 0 i32.const 0 call $log", "a pointer out of bounds"),
