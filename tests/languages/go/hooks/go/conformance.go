@@ -14,7 +14,6 @@ import (
 
 	"github.com/deckhouse/module-sdk/pkg"
 	"github.com/deckhouse/module-sdk/pkg/app"
-	"github.com/deckhouse/module-sdk/pkg/metric/operation"
 	objectpatch "github.com/deckhouse/module-sdk/pkg/object-patch"
 	"github.com/deckhouse/module-sdk/pkg/registry"
 	"github.com/deckhouse/module-sdk/pkg/settingscheck"
@@ -80,9 +79,11 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 		patches.PatchWithJQ(`.data.k = "v"`, "v1", "ConfigMap", "", "b")
 		patches.DeleteInBackground("v1", "ConfigMap", "", "c")
 	case "groups":
-		input.MetricsCollector.Add("conformance_seen", 1, nil, operation.WithGroup("nodes"))
+		// operation.WithGroup has no effect in module-sdk 0.12.4.
+		input.MetricsCollector.(interface{ WithDefaultGroup(string) }).WithDefaultGroup("nodes")
+		input.MetricsCollector.Add("conformance_seen", 1, nil)
 		input.MetricsCollector.Expire("nodes")
-		input.MetricsCollector.Add("conformance_seen", 2, nil, operation.WithGroup("nodes"))
+		input.MetricsCollector.Add("conformance_seen", 2, nil)
 	case "evict":
 		return evict(ctx, input.DC.MustGetK8sClient(), true)
 	case "create-eviction":
