@@ -365,7 +365,8 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
             if let Some(why) = kinds::malformed(gvk) {
                 return deny("BadBinding", &what, why, "spell apiVersion and kind as the API server does");
             }
-            if let Some(own) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
+            let only_name = if let [name] = names { Some(name.as_str()) } else { None };
+            if let Some(own) = kinds::unreadable(application, gvk, only_name) {
                 return deny("HostObject", &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {
@@ -417,7 +418,7 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(name?)) {
         return deny("BadBinding", &what, why, "spell apiVersion, kind and name as the API server does");
     }
-    if let Some(why) = kinds::forbidden(application, gvk).filter(|_| !gvk.is_definition()) {
+    if let Some(why) = kinds::unreadable(application, gvk, name) {
         return deny("HostObject", &what, why, "packages cannot read the objects of the host itself");
     }
     if wanted.is_in(grant) {

@@ -31,6 +31,13 @@ pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'stat
     }
 }
 
+/// Why no grant allows reading a kind, or its object of this name. A module gets the settings of its ModuleConfig anyway.
+pub(super) fn unreadable(application: &ApplicationId, gvk: &Gvk, name: Option<&str>) -> Option<&'static str> {
+    let is_config = gvk.group == "deckhouse.io" && gvk.kind == "ModuleConfig";
+    let is_own_config = is_config && application.is_module() && name == Some(application.name());
+    forbidden(application, gvk).filter(|_| !gvk.is_definition() && !is_own_config)
+}
+
 /// Whether a kind of the group deckhouse.io is the host's. Modules share the group with it; to applications all of it is.
 pub(crate) fn is_host_kind(application: &ApplicationId, kind: &str) -> bool {
     let kind = kind.to_ascii_lowercase();

@@ -658,3 +658,25 @@ fn a_grant_that_lists_no_interfaces_has_those_of_the_first_contract_only() {
         "patch-collector snapshots values settings instance log metrics clock random review wasi"
     );
 }
+
+#[test]
+fn a_module_can_read_its_own_module_config_and_no_other() {
+    let gvk = Gvk::parse("deckhouse.io/v1alpha1", "ModuleConfig").unwrap();
+    let line = serde_json::json!({"apiGroups": ["*"], "kinds": ["*"], "verbs": ["watch"], "cluster": true});
+    let grant = Grant::with(vec![serde_json::from_value(line).unwrap()]);
+    let (module, namesake) =
+        (ApplicationId::module("modules", "dns").unwrap(), ApplicationId::new("a", "dns").unwrap());
+    for (id, grant, names, expected) in [
+        (&module, &grant, vec!["dns"], true),
+        (&module, &Grant::none(), vec!["dns"], false),
+        (&module, &grant, vec!["other"], false),
+        (&module, &grant, vec!["other", "dns"], false),
+        (&module, &grant, vec![], false),
+        (&namesake, &grant, vec!["dns"], false),
+    ] {
+        let read = Request::Read { gvk: &gvk, namespace: "", name: names.first().copied(), scope: Scope::Cluster };
+        let owned = Vec::from_iter(names.iter().map(|it| (*it).to_owned()));
+        let watch = Request::Watch { gvk: &gvk, names: &owned, namespaces: &[], scope: Scope::Cluster };
+        assert_eq!([read, watch].map(|it| allows(id, grant, it) == Decision::Allow), [expected; 2], "{id} {names:?}");
+    }
+}
