@@ -295,7 +295,8 @@ impl Policy {
             let wanted: Wanted<'_> = wanted(verb, target);
             // The same permission has to serve every instance of the package.
             let name = wanted.name.unwrap_or_default();
-            let pattern = if application.is_module() { name.to_owned() } else { name.replace(application.name(), "*") };
+            let pattern =
+                if application.is_module() { name.to_owned() } else { name.replacen(application.name(), "*", 1) };
             Permission { names: Some(vec![pattern]), ..wanted.permission(grant) }
         };
         match need {
