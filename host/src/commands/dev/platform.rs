@@ -105,14 +105,17 @@ fn script(args: &Dev) -> Result<Script, Report> {
     Ok(script)
 }
 
-/// An operator with its defaults, whatever the environment says to others, that grants what is requested.
+/// An operator with its defaults, whatever the environment says to others, that grants what is requested and only
+/// reports violations of the policy.
 fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Report> {
     let file = scratch.join("configuration.yaml");
     let grants = ["modules", "packages"]
         .map(|key| json!({key: ["*"], "asRequested": true, "extraInterfaces": ["cluster", "http"]}));
     let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
     let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
-    let configuration = json!({"kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true});
+    let configuration = json!({
+        "kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true, "enforcement": "audit",
+    });
     std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
     // The Lease outlasts the sleep of a laptop.
     let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];
