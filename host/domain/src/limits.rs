@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 mod overrides;
 
+pub(crate) use overrides::parse_bytes;
 pub use overrides::{Limit, LimitOverrides};
 
 /// What one run of a guest may use. [`LimitOverrides`] changes those that an administrator can set.
@@ -18,7 +19,7 @@ pub struct GuestLimits {
     /// CPU time of the guest in milliseconds. Ten seconds is far beyond what a hook of a few thousand objects needs and
     /// short enough that two looping packages do not starve a two-core host for long.
     pub cpu_ms: u64,
-    /// Wall-clock time of the whole call in milliseconds, host calls and waiting for a CPU included.
+    /// Wall-clock time of the whole call in milliseconds, without the time that it waits for its namespace's turn.
     pub wall_ms: u64,
     /// Bytes of all linear memories and tables of a run together. 64 MiB holds a snapshot of several thousand Pods.
     pub memory_bytes: u64,
@@ -96,7 +97,7 @@ pub struct JqLimits {
     /// CPU time in milliseconds. A filter of an ordinary object takes a tenth of one; a second is for objects that are
     /// as large as they may be.
     pub cpu_ms: u64,
-    /// Wall-clock time in milliseconds, waiting for a turn included.
+    /// Wall-clock time in milliseconds, and the longest wait for an instance of the evaluator.
     pub wall_ms: u64,
     /// Bytes of memory. An object takes about ten times its size as a value, and a program makes copies.
     pub memory_bytes: u64,
@@ -126,7 +127,7 @@ impl Default for JqLimits {
 /// Making one takes as long as some ten evaluations.
 pub const JQ_APPLIES_PER_INSTANCE: u32 = 10_000;
 /// Instances of the evaluator that wait for their next object, of all filters together. Each keeps about a megabyte, and
-/// a place in the pool of instances, which has 64 beyond the runs in flight.
+/// a slot in the pool of instances.
 pub const JQ_WARM_INSTANCES: usize = 32;
 /// Memory of an instance beyond which it is not kept: memory only grows, and one large object must not be paid for ever.
 pub const JQ_WARM_BYTES: u64 = 8 * 1024 * 1024;

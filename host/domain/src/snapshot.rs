@@ -30,12 +30,42 @@ pub struct Projected {
     pub object: Option<Value>,
 }
 
+impl Projected {
+    /// An estimate of the memory that it takes in a snapshot.
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        entry_bytes(&self.projection, self.object.as_ref())
+    }
+}
+
+fn entry_bytes(projection: &Value, object: Option<&Value>) -> u64 {
+    // The item with its key, and two copies of the names.
+    const ENTRY: usize = 512;
+    (ENTRY + heap_bytes(projection) + object.map_or(0, heap_bytes)) as u64
+}
+
+fn heap_bytes(value: &Value) -> usize {
+    const ALLOCATION: usize = 16;
+    // A node of a `BTreeMap` has room for 11 entries, and usually holds fewer.
+    const NODE: usize = 640;
+    match value {
+        Value::String(text) => ALLOCATION + text.len(),
+        Value::Array(items) => items.iter().map(|it| size_of::<Value>() + heap_bytes(it)).sum(),
+        Value::Object(members) => {
+            let entries = members.iter().map(|(key, it)| ALLOCATION + key.len() + heap_bytes(it));
+            NODE * members.len().div_ceil(8) + entries.sum::<usize>()
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    }
+}
+
 /// The snapshot of one binding.
 #[derive(Debug)]
 pub struct SnapshotStore {
     binding: String,
     events: Vec<WatchEventType>,
     items: BTreeMap<Key, Arc<SnapshotItem>>,
+    memory_bytes: u64,
     state: State,
     view: Option<Arc<Snapshot>>,
 }
@@ -97,6 +127,7 @@ impl SnapshotStore {
             binding: binding.name.clone(),
             events: binding.execute_on_events.clone(),
             items: BTreeMap::new(),
+            memory_bytes: 0,
             state: State::Waiting,
             view: None,
         }
@@ -108,6 +139,7 @@ impl SnapshotStore {
         let first = matches!(self.state, State::Waiting);
         self.state = State::Synced;
         self.view = None;
+        self.memory_bytes = 0;
         let mut old = std::mem::take(&mut self.items);
         let mut changes = Vec::new();
         for object in objects {
@@ -156,6 +188,7 @@ impl SnapshotStore {
     pub fn remove(&mut self, namespace: &str, name: &str) -> Option<Change> {
         let key = (namespace.to_owned(), name.to_owned());
         let item = self.items.remove(&key)?;
+        self.memory_bytes -= entry_bytes(&item.projection, item.object.as_ref());
         self.view = None;
         self.gone(&key, item)
     }
@@ -175,6 +208,12 @@ impl SnapshotStore {
     #[must_use]
     pub fn len(&self) -> usize {
         self.items.len()
+    }
+
+    /// An estimate of the memory that its objects take.
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
     /// Whether no object is kept.
@@ -198,8 +237,11 @@ impl SnapshotStore {
     }
 
     fn keep(&mut self, key: Key, object: Projected) {
+        self.memory_bytes += object.memory_bytes();
         let Projected { namespace, name, projection, object } = object;
-        self.items.insert(key, Arc::new(SnapshotItem::new(namespace, name, projection, object)));
+        if let Some(old) = self.items.insert(key, Arc::new(SnapshotItem::new(namespace, name, projection, object))) {
+            self.memory_bytes -= entry_bytes(&old.projection, old.object.as_ref());
+        }
         self.view = None;
     }
 

@@ -47,6 +47,8 @@ pub enum Limit {
     CompilerWallTime,
     /// [`GuestLimits::compile_memory_bytes`]
     CompilerMemory,
+    /// [`LimitOverrides::snapshot_bytes`]
+    SnapshotMemory,
 }
 
 #[derive(Clone, Copy)]
@@ -74,6 +76,7 @@ impl Limit {
         Self::CompilerCpuTime,
         Self::CompilerWallTime,
         Self::CompilerMemory,
+        Self::SnapshotMemory,
     ];
 
     /// Key, unit, lowest and highest value. The lowest values reject a forgotten unit, as in `memory: 128`.
@@ -94,6 +97,7 @@ impl Limit {
             Self::CompilerCpuTime => ("compilerCpuTime", Unit::Milliseconds, 1000, HOUR_MS),
             Self::CompilerWallTime => ("compilerWallTime", Unit::Milliseconds, 1000, HOUR_MS),
             Self::CompilerMemory => ("compilerMemory", Unit::Bytes, 256 * MIB, 65_536 * MIB),
+            Self::SnapshotMemory => ("snapshotMemory", Unit::Bytes, MIB, 65_536 * MIB),
         }
     }
 
@@ -133,7 +137,7 @@ impl Limit {
                 let duration = barbless_compat::duration::parse(text);
                 (duration.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX)), "a duration such as 30s or 1m30s")
             }
-            Unit::Bytes => (bytes(text), "a size such as 128Mi or 1Gi"),
+            Unit::Bytes => (parse_bytes(text), "a size such as 128Mi or 1Gi"),
             Unit::Count => (text.parse().ok(), "a whole number"),
         };
         let range = format!("from {} to {}", unit.format(min), unit.format(max));
@@ -159,6 +163,7 @@ impl Limit {
             Self::CompilerCpuTime => limits.compile_cpu_s = value.div_ceil(1000),
             Self::CompilerWallTime => limits.compile_wall_ms = value,
             Self::CompilerMemory => limits.compile_memory_bytes = value,
+            Self::SnapshotMemory => {}
         }
     }
 }
@@ -197,7 +202,7 @@ impl Unit {
 }
 
 /// A Kubernetes quantity of bytes, rounded down: `134217728`, `128Mi`, `1.5Gi`, `500M`.
-fn bytes(text: &str) -> Option<u64> {
+pub(crate) fn parse_bytes(text: &str) -> Option<u64> {
     let (number, suffix) = text.split_at(text.find(|it: char| it.is_ascii_alphabetic()).unwrap_or(text.len()));
     let scale: u128 = match suffix {
         "" => 1,
@@ -237,6 +242,12 @@ impl LimitOverrides {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// The memory that all snapshots of one application or module may take.
+    #[must_use]
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.0.get(&Limit::SnapshotMemory).copied().unwrap_or(256 * MIB)
     }
 
     /// The limits that result.
@@ -293,6 +304,9 @@ mod tests {
             let raised = serde_json::to_value(overrides.apply(GuestLimits::default())).unwrap();
             let fields = raised.as_object().unwrap().iter();
             changed.extend(fields.filter(|(name, it)| it.as_u64() > defaults[name].as_u64()).map(|it| it.0.clone()));
+            if overrides.snapshot_bytes() > LimitOverrides::default().snapshot_bytes() {
+                changed.insert("snapshotBytes".to_owned());
+            }
         }
         assert_eq!(changed.len(), Limit::ALL.len());
     }
