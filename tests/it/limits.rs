@@ -77,3 +77,36 @@ async fn a_grant_raises_a_limit_for_its_applications_only() {
     stage.ready("other").await;
     operator.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
+    let stage = Stage::new().await;
+    stage
+        .configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "limits": {"snapshotMemory": "1Mi"}}]));
+    let binding = json!({"apiVersion": "v1", "kind": "ConfigMap", "labelSelector": {"matchLabels": {"large": "yes"}}, "keepFullObjectsInMemory": false});
+    let bindings = json!({"configVersion": "v1", "kubernetes": [binding]}).to_string();
+    let mut source = plain("shop", "1.0.0", "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]")
+        .with("hooks/bindings/quiet.yaml", &bindings)
+        .with("hooks/bindings/second.yaml", &bindings);
+    source.insert("hooks/scripted.wasm", component("tests/guests/scripted.wasm")).unwrap();
+    stage.publish(&source);
+    let create = async |name: &str| {
+        let object =
+            json!({"metadata": {"name": name, "labels": {"large": "yes"}}, "data": {"a": "x".repeat(200_000)}});
+        stage.send("POST", "api/v1", "configmaps", &object).await.unwrap();
+    };
+    create("first").await;
+    let operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    // Each of the two bindings would fit alone.
+    create("second").await;
+    create("third").await;
+    assert!(stage.stalled("web", "BindingNotSynchronised").await.contains("limits.snapshotMemory, 1Mi"));
+    assert!(stage.config_map("web-config").await.is_object());
+    for name in ["second", "third"] {
+        stage.send("DELETE", "api/v1", &format!("configmaps/{name}"), &json!({})).await.unwrap();
+    }
+    stage.ready("web").await;
+    operator.stop().await;
+}

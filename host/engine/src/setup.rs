@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
@@ -14,9 +15,17 @@ use crate::report::{Exit, Report};
 /// # Errors
 /// If the engine or the cache folder cannot be set up.
 pub fn sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
+    sandbox_sharing(cache, Resources::default())
+}
+
+/// The same with other resources to share between namespaces.
+///
+/// # Errors
+/// If the engine or the cache folder cannot be set up.
+pub fn sandbox_sharing(cache: Option<PathBuf>, resources: Resources) -> Result<Sandbox, Report> {
     let program = std::env::current_exe()
         .map_err(|error| Report::new("InternalError", format!("finding the path of this program: {error}")))?;
-    sandbox_with(program, cache)
+    new_sandbox(program, cache, resources)
 }
 
 /// The same with another program that has the hidden command.
@@ -24,9 +33,13 @@ pub fn sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
 /// # Errors
 /// If the engine or the cache folder cannot be set up.
 pub fn sandbox_with(program: PathBuf, cache: Option<PathBuf>) -> Result<Sandbox, Report> {
+    new_sandbox(program, cache, Resources::default())
+}
+
+fn new_sandbox(program: PathBuf, cache: Option<PathBuf>, resources: Resources) -> Result<Sandbox, Report> {
     let mut config = Config::new(Compiler::Child { program, args: vec![OsString::from("compile-component")] });
     config.cache = cache;
-    Sandbox::new(config).map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))
+    Sandbox::with_resources(config, resources).map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))
 }
 
 /// Where compiled components are kept unless a data folder is given: the user's cache folder, if there is one.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
+use barbless_domain::share::MemoryBudget;
 use rustix::process::{Resource, Rlimit, Signal, setrlimit};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -21,14 +22,17 @@ use crate::config::Compiler;
 use crate::error::{LoadError, SandboxError, seconds};
 use crate::inspect::{self, Scan};
 use crate::machine;
+use crate::share::Share;
 use crate::text::shown;
 
 mod cache;
 
 use cache::Cache;
 
-/// Compilers at the same time. Each may use as much memory as its limit, and all processors.
-const COMPILERS_MAX: usize = 2;
+/// Components up to this size are first tried in a small compiler, so that they do not wait behind large ones.
+const SMALL_COMPONENT_BYTES: usize = 4 << 20;
+/// CPU time of that attempt, in seconds.
+const SMALL_CPU_S: u64 = 30;
 /// Threads of one compiler.
 const THREADS: &str = "4";
 /// Bytes of machine code for one byte of the largest component. Measured: 2 to 5 for real components, more for tiny ones
@@ -49,7 +53,6 @@ const BROKEN: u8 = 4;
 pub(crate) struct ComponentCompiler {
     tools: Arc<Tools>,
     compiler: Compiler,
-    benches: tokio::sync::Semaphore,
 }
 
 /// What work on another thread needs.
@@ -81,22 +84,27 @@ impl ComponentCompiler {
             opened => opened?,
         };
         let tools = Arc::new(Tools { engine, cache });
-        Ok(Self { tools, compiler, benches: tokio::sync::Semaphore::new(COMPILERS_MAX) })
+        Ok(Self { tools, compiler })
     }
 
-    pub(crate) async fn make(&self, wasm: Vec<u8>, limits: &Arc<GuestLimits>) -> Result<Made, LoadError> {
+    pub(crate) async fn make(
+        &self,
+        wasm: Vec<u8>,
+        limits: &Arc<GuestLimits>,
+        share: &Share,
+    ) -> Result<Made, LoadError> {
         let wasm = Arc::new(wasm);
         let looked = {
             let (tools, wasm, limits) = (Arc::clone(&self.tools), Arc::clone(&wasm), Arc::clone(limits));
-            self.off_thread(move || tools.look(&wasm, &limits)).await?
+            off_thread(share, move || tools.look(&wasm, &limits)).await?
         };
         let Looked { scan, digest, kept } = looked;
         let compiled = match kept {
             Some(compiled) => compiled,
             None => {
-                let artefact = self.compile(&wasm, limits).await?;
+                let artefact = self.compile(&wasm, limits, share).await?;
                 let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
-                self.off_thread(move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await?
+                off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await?
             }
         };
         Ok(Made { digest: format!("sha256:{digest}"), scan, compiled })
@@ -104,37 +112,51 @@ impl ComponentCompiler {
 
     /// Compiles a component of our own, which need not speak the contract and need not fit into the limits of those that
     /// do.
-    pub(crate) async fn make_own(&self, wasm: &'static [u8], limits: &GuestLimits) -> Result<Component, LoadError> {
+    pub(crate) async fn make_own(
+        &self,
+        wasm: &'static [u8],
+        limits: &GuestLimits,
+        share: &Share,
+    ) -> Result<Component, LoadError> {
         let digest = hex::encode(Sha256::digest(wasm));
         let kept = {
             let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
-            self.off_thread(move || Ok(tools.cache.as_ref().and_then(|cache| cache.load(&tools.engine, &digest))))
+            off_thread(share, move || Ok(tools.cache.as_ref().and_then(|cache| cache.load(&tools.engine, &digest))))
                 .await?
         };
         if let Some(kept) = kept {
             return Ok(kept);
         }
-        let artefact = self.compile(&Arc::new(wasm.to_vec()), limits).await?;
+        let artefact = self.compile(&Arc::new(wasm.to_vec()), limits, share).await?;
         let tools = Arc::clone(&self.tools);
-        self.off_thread(move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
+        off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
     }
 
-    async fn off_thread<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
-    ) -> Result<T, LoadError> {
-        match tokio::task::spawn_blocking(work).await {
-            Ok(result) => result,
-            Err(error) => Err(LoadError::Compiler { source: std::io::Error::other(error) }),
+    async fn compile(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
+        if wasm.len() <= SMALL_COMPONENT_BYTES {
+            let small = GuestLimits {
+                compile_memory_bytes: limits.compile_memory_bytes.min(MemoryBudget::SMALL_COMPILER_BYTES),
+                compile_cpu_s: limits.compile_cpu_s.min(SMALL_CPU_S),
+                ..limits.clone()
+            };
+            let _slot = share.slot(|pools| &pools.small_compilers).await;
+            match self.attempt(wasm, &small, share).await {
+                Err(LoadError::CompileTime { clock: "CPU", .. }) if small.compile_cpu_s < limits.compile_cpu_s => {}
+                // Lack of address space shows in several ways, such as a panic when a thread cannot start.
+                Err(LoadError::CompilerDied { .. } | LoadError::Compile { .. } | LoadError::Compiler { .. })
+                    if small.compile_memory_bytes < limits.compile_memory_bytes => {}
+                result => return result,
+            }
         }
+        let _slot = share.slot(|pools| &pools.large_compilers).await;
+        self.attempt(wasm, limits, share).await
     }
 
-    async fn compile(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits) -> Result<Vec<u8>, LoadError> {
-        let _bench = self.benches.acquire().await;
+    async fn attempt(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
         match &self.compiler {
             Compiler::InProcess => {
                 let (tools, wasm) = (Arc::clone(&self.tools), Arc::clone(wasm));
-                self.off_thread(move || {
+                off_thread(share, move || {
                     tools.engine.precompile_component(&wasm).map_err(|error| LoadError::Compile { what: told(&error) })
                 })
                 .await
@@ -226,6 +248,13 @@ impl ComponentCompiler {
             _ => Err(LoadError::Compiler { source: std::io::Error::other(format!("{status}: {what}")) }),
         }
     }
+}
+
+async fn off_thread<T: Send + 'static>(
+    share: &Share,
+    work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
+) -> Result<T, LoadError> {
+    share.spawn_blocking(work).await.map_err(|source| LoadError::Compiler { source })?
 }
 
 /// What is known of a component before it is compiled.

@@ -27,6 +27,7 @@ use crate::machine::Machine;
 use crate::outcome;
 use crate::prepared::{Exports, Linked, Prepared};
 use crate::process;
+use crate::share::{Pools, Resources, Share};
 use crate::state::{Access, State};
 use crate::text::shown;
 
@@ -161,6 +162,7 @@ pub struct Sandbox {
     overrides: LimitOverrides,
     /// The configured limits with the overrides.
     limits: Arc<GuestLimits>,
+    share: Share,
 }
 
 struct Inner {
@@ -181,13 +183,22 @@ impl Sandbox {
     /// # Errors
     /// [`SandboxError`].
     pub fn new(config: Config) -> Result<Self, SandboxError> {
+        Self::with_resources(config, Resources::default())
+    }
+
+    /// The same with other resources to share between namespaces.
+    ///
+    /// # Errors
+    /// [`SandboxError`].
+    pub fn with_resources(config: Config, resources: Resources) -> Result<Self, SandboxError> {
+        let share = Pools::new(&config, resources).share("");
         let machine = Arc::new(Machine::new(&config)?);
         let limits = Arc::new(config.limits);
         let workshop = ComponentCompiler::new(machine.wasmtime().clone(), config.compiler, config.cache)?;
         let (linkers, lanes) = Default::default();
         let inner =
             Inner { machine, limits: Arc::clone(&limits), workshop, linkers, lanes, evaluator: OnceCell::new() };
-        Ok(Self { inner: Arc::new(inner), overrides: LimitOverrides::default(), limits })
+        Ok(Self { inner: Arc::new(inner), overrides: LimitOverrides::default(), limits, share })
     }
 
     /// The same engine, permits and cache with other limits for loading and running components. These overrides replace
@@ -195,7 +206,20 @@ impl Sandbox {
     #[must_use]
     pub fn with_overrides(&self, overrides: LimitOverrides) -> Self {
         let limits = Arc::new(overrides.apply(GuestLimits::clone(&self.inner.limits)));
-        Self { inner: Arc::clone(&self.inner), overrides, limits }
+        Self { overrides, limits, ..self.clone() }
+    }
+
+    /// The same sandbox, whose loads and jq programs count towards the share of this namespace. Hooks always count towards
+    /// that of their application.
+    #[must_use]
+    pub fn for_namespace(&self, namespace: &str) -> Self {
+        Self { share: self.share.pools().share(namespace), ..self.clone() }
+    }
+
+    /// The share that its work counts towards.
+    #[must_use]
+    pub fn share(&self) -> &Share {
+        &self.share
     }
 
     /// The limits that differ from those of [`Config`].
@@ -215,7 +239,7 @@ impl Sandbox {
         let Inner { machine, limits, workshop, evaluator, .. } = &*self.inner;
         evaluator
             .get_or_try_init(|| async {
-                let compiled = workshop.make_own(Evaluator::COMPONENT, limits).await?;
+                let compiled = workshop.make_own(Evaluator::COMPONENT, limits, &self.share.pools().share("")).await?;
                 Evaluator::new(machine, limits, &compiled).map(Arc::new)
             })
             .await
@@ -231,7 +255,7 @@ impl Sandbox {
     /// [`LoadError`]: everything that can be wrong with a component, each by its own variant.
     pub async fn load(&self, wasm: Vec<u8>) -> Result<Component, LoadError> {
         let size = wasm.len() as u64;
-        let made = self.inner.workshop.make(wasm, &self.limits).await?;
+        let made = self.inner.workshop.make(wasm, &self.limits, &self.share).await?;
         let mut loaded = Loaded {
             digest: made.digest,
             size,
@@ -244,8 +268,12 @@ impl Sandbox {
             describe_log: Vec::new(),
             compiled: made.compiled,
         };
-        self.describe(&mut loaded).await?;
-        Ok(Component(Arc::new(loaded)))
+        // Not by a lane: a component belongs to no application yet. An application loads one at a time.
+        let _slot = self.share.slot(|pools| &pools.runs).await;
+        let (sandbox, state) = (self.clone(), State::new(Access::Log, Arc::clone(&self.limits), &self.share));
+        let clock = Arc::clone(&state.clock);
+        let describe = async move { sandbox.describe(&mut loaded, state).await.map(|()| Component(Arc::new(loaded))) };
+        self.share.run(clock, describe).await
     }
 
     /// Links a component for the grant of an application.
@@ -273,7 +301,8 @@ impl Sandbox {
         let exports = exports(&component.0.compiled);
         let machine = Arc::clone(&self.inner.machine);
         let lane = self.inner.lanes.of(application, machine.in_flight());
-        let linked = Linked { machine, lane, component: component.clone(), pre, exports };
+        let share = self.share.pools().share(application.namespace());
+        let linked = Linked { machine, lane, share, component: component.clone(), pre, exports };
         Ok(Prepared::new(linked, Arc::clone(&self.limits)))
     }
 
@@ -288,14 +317,11 @@ impl Sandbox {
         Ok(linker)
     }
 
-    async fn describe(&self, loaded: &mut Loaded) -> Result<(), LoadError> {
+    async fn describe(&self, loaded: &mut Loaded, state: State) -> Result<(), LoadError> {
         let misfit = |error: &wasmtime::Error| LoadError::WrongContract { what: shown(&format!("{error:#}"), 1024) };
         let linker = self.linker(&loaded.interfaces).map_err(|error| misfit(&error))?;
         let pre = linker.instantiate_pre(&loaded.compiled).map_err(|error| misfit(&error))?;
         let machine = &self.inner.machine;
-        // Not by a lane: a component belongs to no application yet. An application loads one at a time.
-        let _permit = machine.permit().await;
-        let state = State::new(Access::Log, Arc::clone(&self.limits));
         let clock = Arc::clone(&state.clock);
         let mut store = machine.store(state);
         let instantiated = machine.drive(&clock, pre.instantiate_async(&mut store)).await;

@@ -11,8 +11,7 @@ use barbless_domain::limits::GuestLimits;
 pub struct Config {
     /// Bounds of every guest, unless [`crate::Sandbox::with_overrides`] changes them.
     pub limits: GuestLimits,
-    /// Calls that run guest code at the same time; others wait for a permit. More than there are processors only makes
-    /// the slowest calls slower.
+    /// CPUs for guest code, and calls that one namespace runs at the same time.
     pub in_flight: usize,
     /// Folder of compiled components, made with mode 0700 if it is not there. Several processes may share it. Without
     /// one, every load compiles.

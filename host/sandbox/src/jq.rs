@@ -9,8 +9,8 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use barbless_domain::limits::{
     GuestLimits, JQ_APPLIES_PER_INSTANCE, JQ_PROGRAM_BYTES, JQ_WARM_BYTES, JQ_WARM_INSTANCES, JqLimits,
@@ -23,6 +23,7 @@ use crate::component::Sandbox;
 use crate::error::LoadError;
 use crate::machine::{CallClock, Machine};
 use crate::outcome;
+use crate::share::{self, BlockingTask, Reservation, Share};
 use crate::state::{Access, State};
 use crate::text::shown;
 
@@ -79,6 +80,7 @@ impl Sandbox {
         });
         let filter = JqFilter(Arc::new(Filter {
             evaluator: Arc::clone(evaluator),
+            share: self.share().clone(),
             id: evaluator.filters.fetch_add(1, Ordering::Relaxed),
             program: program.to_owned(),
             shape: Shape::of(program),
@@ -86,11 +88,8 @@ impl Sandbox {
             guest,
         }));
         // Whether it is a program at all only the evaluator knows.
-        let started = Instant::now();
-        let turn = evaluator.turn(started, &filter.0.limits)?;
-        let warm = filter.0.fresh()?;
-        drop(turn);
-        filter.0.keep(warm);
+        let _slot = filter.0.slot()?;
+        filter.0.keep(filter.0.fresh(&self.share().blocking_task())?);
         Ok(filter)
     }
 }
@@ -106,6 +105,12 @@ impl JqFilter {
         &self.0.program
     }
 
+    /// The share that its evaluations count towards.
+    #[must_use]
+    pub fn share(&self) -> &Share {
+        &self.0.share
+    }
+
     /// Whether it only picks fields, so that it is evaluated without an instance of the evaluator.
     #[must_use]
     pub fn is_plain(&self) -> bool {
@@ -114,8 +119,8 @@ impl JqFilter {
 
     /// Applies it to a JSON text. Each output is JSON on one line with sorted keys; there may be none.
     ///
-    /// The same text always gives the same outputs. Keeps this thread busy until the end, which is at most the CPU time
-    /// of the limits away, and the wall-clock time if other filters keep all instances busy.
+    /// The same text always gives the same outputs. Blocks this thread until the end, also while other namespaces have
+    /// their turn.
     ///
     /// *Malicious guests*: CPU and wall-clock time, memory, stack, and bytes and number of outputs are bounded; whatever
     /// goes wrong, the next call begins with an instance that knows nothing of this one.
@@ -166,6 +171,7 @@ impl std::fmt::Debug for JqFilter {
 
 struct Filter {
     evaluator: Arc<Evaluator>,
+    share: Share,
     id: u64,
     program: String,
     shape: Option<Shape>,
@@ -192,11 +198,18 @@ impl Filter {
         Ok(output)
     }
 
+    /// Waits until one more evaluation may begin.
+    fn slot(&self) -> Result<Reservation, JqError> {
+        let deadline = Instant::now().checked_add(Duration::from_millis(self.limits.wall_ms));
+        share::wait_until(deadline, self.share.slot(|pools| &pools.evaluations))
+            .ok_or(JqError::TimedOut { clock: Clock::Wall, limit_ms: self.limits.wall_ms })
+    }
+
     fn evaluate(&self, input: &str) -> Result<Vec<Vec<u8>>, JqError> {
-        let _turn = self.evaluator.turn(Instant::now(), &self.limits)?;
+        let (_slot, task) = (self.slot()?, self.share.blocking_task());
         let mut warm = match self.evaluator.take(self.id) {
             Some(warm) => warm,
-            None => self.fresh()?,
+            None => self.fresh(&task)?,
         };
         let bounds =
             Bounds { bytes: u32::try_from(self.limits.output_bytes).unwrap_or(u32::MAX), outputs: self.limits.outputs };
@@ -204,7 +217,8 @@ impl Filter {
         warm.store.data_mut().clock = Arc::clone(&clock);
         warm.store.set_epoch_deadline(1);
         let exports = warm.jq.barbless_jq_evaluator();
-        let returned = self.evaluator.machine.drive_here(&clock, exports.call_apply(&mut warm.store, input, bounds));
+        let returned =
+            self.evaluator.machine.drive_here(&task, &clock, exports.call_apply(&mut warm.store, input, bounds));
         let answer = returned.map_err(|error| self.ended(&error, &mut warm))?;
         warm.applies += 1;
         self.keep(warm);
@@ -225,18 +239,18 @@ impl Filter {
     }
 
     /// An instance with the program compiled.
-    fn fresh(&self) -> Result<Warm, JqError> {
+    fn fresh(&self, task: &BlockingTask) -> Result<Warm, JqError> {
         let evaluator = &*self.evaluator;
-        let mut store = evaluator.machine.store(State::new(Access::Log, Arc::clone(&self.guest)));
+        let mut store = evaluator.machine.store(State::new(Access::Log, Arc::clone(&self.guest), &self.share));
         let clock = Arc::clone(&store.data().clock);
-        let made = evaluator.machine.drive_here(&clock, evaluator.pre.instantiate_async(&mut store));
+        let made = evaluator.machine.drive_here(task, &clock, evaluator.pre.instantiate_async(&mut store));
         let jq = match made {
             Ok(jq) => jq,
             Err(error) => return Err(self.judge(&error, store.data_mut().panic.take())),
         };
         let mut warm = Warm { store, jq, applies: 0 };
         let exports = warm.jq.barbless_jq_evaluator();
-        let compiled = evaluator.machine.drive_here(&clock, exports.call_compile(&mut warm.store, &self.program));
+        let compiled = evaluator.machine.drive_here(task, &clock, exports.call_compile(&mut warm.store, &self.program));
         match compiled {
             Ok(Ok(())) => Ok(warm),
             Ok(Err(refusal)) => Err(refused(&self.program, &refusal)),
@@ -253,6 +267,8 @@ impl Filter {
     fn keep(&self, warm: Warm) {
         let is_spent = warm.applies >= JQ_APPLIES_PER_INSTANCE || warm.store.data().memory.bytes() > JQ_WARM_BYTES;
         if !is_spent {
+            // Idle instances have a bound of their own.
+            warm.store.data().memory.reservation.release();
             self.evaluator.give(self.id, warm);
         }
     }
@@ -313,9 +329,6 @@ pub(crate) struct Evaluator {
     filters: AtomicU64,
     /// Instances without work, with the number of their filter; the one that worked last comes last.
     idle: Mutex<VecDeque<(u64, Warm)>>,
-    /// Evaluations that may begin. As many as processors would do; twice that lets one wait for its tick.
-    turns: Mutex<usize>,
-    turn_over: Condvar,
 }
 
 impl Evaluator {
@@ -336,8 +349,6 @@ impl Evaluator {
             limits: limits.clone(),
             filters: AtomicU64::new(0),
             idle: Mutex::default(),
-            turns: Mutex::new(machine.in_flight().saturating_mul(2)),
-            turn_over: Condvar::new(),
         })
     }
 
@@ -359,29 +370,5 @@ impl Evaluator {
             if idle.len() > JQ_WARM_INSTANCES { idle.pop_front() } else { None }
         };
         drop(surplus);
-    }
-
-    /// Waits until one more evaluation may begin.
-    fn turn(&self, since: Instant, limits: &JqLimits) -> Result<Turn<'_>, JqError> {
-        let wall = std::time::Duration::from_millis(limits.wall_ms);
-        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        while *turns == 0 {
-            let Some(left) = wall.checked_sub(since.elapsed()) else {
-                return Err(JqError::TimedOut { clock: Clock::Wall, limit_ms: limits.wall_ms });
-            };
-            turns = self.turn_over.wait_timeout(turns, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
-        *turns -= 1;
-        Ok(Turn(self))
-    }
-}
-
-/// The right to evaluate.
-struct Turn<'a>(&'a Evaluator);
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        *self.0.turns.lock().unwrap_or_else(PoisonError::into_inner) += 1;
-        self.0.turn_over.notify_one();
     }
 }

@@ -1,18 +1,15 @@
-//! Fair permits: each application has a lane of its own to the permits of the machine.
+//! Divides a namespace's runs between its applications.
 //!
-//! Permits are given in order of asking. Were all calls of an application to ask at once, a package with hundreds of
-//! hooks that use up their time would have hundreds of places before everybody else. So a call first passes the lane of
-//! its application, which is half as wide as the machine: an application never has more calls asking or running than
-//! that, whatever its package wants, and one application alone never has all permits.
-//!
-//! *Guarantee*: with `n` other applications that are never content, a call waits for at most `n` times the width of a
-//! lane calls of theirs, beside those of its own application.
+//! A namespace runs one guest per CPU, in order of asking. A call first passes the lane of its application, which is half
+//! as wide, so one application neither takes all of those slots nor fills the queue for them.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use barbless_domain::identity::ApplicationId;
 use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::share::{Reservation, Share};
 
 /// Runs of one application that can wait for a response at the same time.
 const WAITING_MAX: usize = 4;
@@ -30,16 +27,24 @@ pub(crate) struct Lane {
     lanes: Arc<Lanes>,
 }
 
+/// The right of an application to have one instance. The slot is given back first, so that a call of another application
+/// comes before the next of this one.
+pub(crate) struct Permit<'a> {
+    _slot: Reservation,
+    _place: Option<SemaphorePermit<'a>>,
+}
+
 impl Lane {
-    /// Waits for a place. It must be had before a permit of the machine is asked for, and kept as long as that.
-    pub(crate) async fn place(&self) -> Option<SemaphorePermit<'_>> {
-        // Never closed.
-        self.gate.acquire().await.ok()
+    /// Waits until guest code of the application may run.
+    pub(crate) async fn permit(&self, share: &Share) -> Permit<'_> {
+        let place = self.gate.acquire().await.ok();
+        Permit { _slot: share.slot(|pools| &pools.runs).await, _place: place }
     }
 
-    /// Waits for one of the application's places for runs that can make requests.
-    pub(crate) async fn waiting_place(&self) -> Option<SemaphorePermit<'_>> {
-        self.waiting.acquire().await.ok()
+    /// The right to keep an instance while waiting for a response. Take it before [`Self::permit`].
+    pub(crate) async fn waiting_permit(&self, share: &Share) -> Permit<'_> {
+        let place = self.waiting.acquire().await.ok();
+        Permit { _slot: share.slot(|pools| &pools.waiting_runs).await, _place: place }
     }
 }
 

@@ -11,6 +11,7 @@
 pub mod config;
 pub mod error;
 pub mod jq;
+pub mod share;
 
 mod binding_options;
 mod capability;

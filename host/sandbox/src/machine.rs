@@ -7,18 +7,16 @@
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use barbless_domain::limits::{GuestLimits, Limit};
-use tokio::sync::{Semaphore, SemaphorePermit};
 use wasmtime::{Enabled, Engine, InstanceAllocationStrategy, PoolingAllocationConfig, Store, UpdateDeadline};
 
 use crate::config::Config;
 use crate::error::SandboxError;
-use crate::lane::Lane;
 use crate::outcome::Stop;
+use crate::share::{self, BlockingTask};
 use crate::state::State;
 
 /// Core instances of one component; interpreters of scripting languages need up to 25.
@@ -27,8 +25,6 @@ const INSTANCES_MAX: u32 = 50;
 const MEMORIES_MAX: u32 = 4;
 /// Tables of one component.
 const TABLES_MAX: u32 = 8;
-/// Runs that wait for a response without a permit. Each keeps its instance and memory.
-const WAITING_MAX: usize = 32;
 /// Idle ticks after which the ticker goes to sleep: one second keeps busy hosts from waking it for every call.
 const IDLE_TICKS: u32 = 100;
 
@@ -68,9 +64,7 @@ fn stack(limits: &GuestLimits) -> usize {
 }
 
 fn pool(config: &Config) -> PoolingAllocationConfig {
-    let calls = u32::try_from(config.in_flight).unwrap_or(u32::MAX).clamp(1, 64);
-    // Calls in flight, and slack for stores that are being dropped on another thread.
-    let instances = calls * 4 + 64;
+    let instances = u32::try_from(share::instances_max(config)).unwrap_or(u32::MAX);
     // Slots fit the highest limit that a grant can set. That costs only address space; each store enforces its own.
     let slot = |configured: u64, limit: Limit| usize::try_from(configured.max(limit.max())).unwrap_or(usize::MAX);
     let memory = slot(config.limits.memory_bytes, Limit::Memory).next_multiple_of(64 * 1024);
@@ -101,21 +95,12 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
     pool
 }
 
-/// Engine, ticker and permits.
+/// Engine and ticker.
 pub(crate) struct Machine {
     engine: Engine,
-    permits: Semaphore,
-    waiting: Semaphore,
     in_flight: usize,
     pulse: Arc<Pulse>,
     ticker: Option<JoinHandle<()>>,
-}
-
-/// The right of an application to run guest code once. What is had last is given back first, so that a call of another
-/// application comes before the next of this one.
-pub(crate) struct Permit<'a> {
-    _permit: SemaphorePermit<'a>,
-    _place: SemaphorePermit<'a>,
 }
 
 /// What the ticker and the calls share.
@@ -137,8 +122,7 @@ impl Machine {
             })
             .map_err(|source| SandboxError::Ticker { source })?;
         let in_flight = config.in_flight.max(1);
-        let (permits, waiting) = (Semaphore::new(in_flight), Semaphore::new(WAITING_MAX));
-        Ok(Self { engine, permits, waiting, in_flight, pulse, ticker: Some(ticker) })
+        Ok(Self { engine, in_flight, pulse, ticker: Some(ticker) })
     }
 
     fn engine(config: &Config) -> Result<Engine, SandboxError> {
@@ -168,31 +152,11 @@ impl Machine {
         self.in_flight
     }
 
-    /// Waits until guest code may run. The permit must live as long as the store. Calls of an application ask by its
-    /// lane, [`Machine::permit_by`].
-    pub(crate) async fn permit(&self) -> Option<SemaphorePermit<'_>> {
-        // The semaphore is never closed; `None` would only mean that there is nothing to run on.
-        self.permits.acquire().await.ok()
-    }
-
-    /// Waits until guest code of an application may run.
-    pub(crate) async fn permit_by<'a>(&'a self, lane: &'a Lane) -> Option<Permit<'a>> {
-        let place = lane.place().await?;
-        let permit = self.permit().await?;
-        Some(Permit { _permit: permit, _place: place })
-    }
-
-    /// The right to keep a store without a permit. Had before the first permit, so that a run never waits while it has one.
-    pub(crate) async fn waiting_permit<'a>(&'a self, lane: &'a Lane) -> Option<Permit<'a>> {
-        let place = lane.waiting_place().await?;
-        Some(Permit { _permit: self.waiting.acquire().await.ok()?, _place: place })
-    }
-
     /// A store for one call.
     pub(crate) fn store(&self, state: State) -> Store<State> {
         let limits = Arc::clone(&state.limits);
         let mut store = Store::new(&self.engine, state);
-        store.limiter(|state| &mut state.memory);
+        store.limiter_async(|state| &mut state.memory);
         store.set_hostcall_fuel(usize::try_from(limits.call_bytes).unwrap_or(usize::MAX));
         // Our own count of handles comes first and names them; this one also counts those that the guest makes.
         store.set_max_component_handles(usize::try_from(limits.handles).unwrap_or(usize::MAX).saturating_add(1));
@@ -215,39 +179,50 @@ impl Machine {
     ) -> wasmtime::Result<T> {
         let _beat = self.pulse.enter(self.ticker.as_ref());
         let mut call = std::pin::pin!(call);
-        let metered = std::future::poll_fn(|context| {
+        let mut metered = std::future::poll_fn(|context| {
             clock.on();
             let poll = call.as_mut().poll(context);
             clock.off();
             poll
         });
-        match tokio::time::timeout_at(clock.deadline.into(), metered).await {
-            Ok(result) => result,
-            Err(_elapsed) => Err(Stop::Wall.into()),
+        loop {
+            let deadline = clock.deadline();
+            match tokio::time::timeout_at(deadline.into(), &mut metered).await {
+                Ok(result) => return result,
+                Err(_elapsed) if clock.deadline() > deadline => {}
+                Err(_elapsed) => return Err(Stop::Wall.into()),
+            }
         }
     }
-}
 
-impl Machine {
-    /// Drives a call to its end on this thread, which stays busy for as long. The clock of the store ends it in time.
+    /// Drives a call to its end on this thread, in the time slices of `task`.
     ///
     /// # Errors
-    /// What the call says.
+    /// What the call says, or [`Stop::Wall`].
     pub(crate) fn drive_here<T>(
         &self,
+        task: &BlockingTask,
         clock: &CallClock,
         call: impl Future<Output = wasmtime::Result<T>>,
     ) -> wasmtime::Result<T> {
         let _beat = self.pulse.enter(self.ticker.as_ref());
         let mut call = std::pin::pin!(call);
-        // Nothing in such a call waits for anything: it only gives way, at each tick, and goes on.
-        let mut context = Context::from_waker(Waker::noop());
-        loop {
+        let mut metered = std::future::poll_fn(|context| {
             clock.on();
-            let poll = call.as_mut().poll(&mut context);
+            let poll = call.as_mut().poll(context);
             clock.off();
-            if let Poll::Ready(result) = poll {
+            poll
+        });
+        loop {
+            let (waited, soon) = (task.waited(), Instant::now() + Duration::from_millis(1));
+            if let Some(result) = share::wait_until(Some(soon), &mut metered) {
                 return result;
+            }
+            // The call was interrupted by a tick, or waits for memory.
+            task.without_cpu(|| ());
+            clock.extend(task.waited() - waited);
+            if Instant::now() > clock.deadline() {
+                return Err(Stop::Wall.into());
             }
         }
     }
@@ -307,6 +282,8 @@ impl Drop for Beat<'_> {
 pub(crate) struct CallClock {
     started: Instant,
     deadline: Instant,
+    /// Time spent waiting for a time slice, which moves the deadline.
+    extension_ns: AtomicU64,
     cpu_ns_max: u64,
     /// Processor time of polls that are over.
     spent_ns: AtomicU64,
@@ -322,10 +299,23 @@ impl CallClock {
         Self {
             started,
             deadline: started.checked_add(wall).unwrap_or(started),
+            extension_ns: AtomicU64::new(0),
             cpu_ns_max: limits.cpu_ms.saturating_mul(1_000_000),
             spent_ns: AtomicU64::new(0),
             poll_ns: AtomicU64::new(0),
         }
+    }
+
+    fn deadline(&self) -> Instant {
+        self.deadline + Duration::from_nanos(self.extension_ns.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn extend(&self, waited: Duration) {
+        self.extension_ns.fetch_add(u64::try_from(waited.as_nanos()).unwrap_or(0), Ordering::Relaxed);
+    }
+
+    pub(crate) fn cpu_time(&self) -> Duration {
+        Duration::from_nanos(self.spent_ns.load(Ordering::Relaxed))
     }
 
     fn on(&self) {
@@ -344,7 +334,7 @@ impl CallClock {
             return Err(Stop::Cpu);
         }
         // The timer sees it too, but only when its thread is not busy.
-        if Instant::now() > self.deadline { Err(Stop::Wall) } else { Ok(()) }
+        if Instant::now() > self.deadline() { Err(Stop::Wall) } else { Ok(()) }
     }
 
     pub(crate) fn cpu_us(&self) -> u64 {
@@ -363,4 +353,8 @@ fn thread_ns() -> u64 {
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     let nanos = u64::try_from(time.tv_nsec).unwrap_or(0);
     seconds.saturating_mul(1_000_000_000).saturating_add(nanos)
+}
+
+pub(crate) fn thread_cpu_time() -> Duration {
+    Duration::from_nanos(thread_ns())
 }

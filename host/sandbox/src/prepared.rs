@@ -23,6 +23,7 @@ use crate::lane::Lane;
 use crate::machine::Machine;
 use crate::outcome;
 use crate::process;
+use crate::share::Share;
 use crate::state::{Access, State};
 use crate::text::shown;
 
@@ -42,6 +43,7 @@ pub struct Prepared {
 pub(crate) struct Linked {
     pub(crate) machine: Arc<Machine>,
     pub(crate) lane: Arc<Lane>,
+    pub(crate) share: Share,
     pub(crate) component: Component,
     pub(crate) pre: InstancePre<State>,
     pub(crate) exports: Exports,
@@ -142,10 +144,8 @@ impl Prepared {
 
     /// Runs a hook in a store of its own. Never fails: how it ended is part of the outcome.
     ///
-    /// Needs a tokio runtime with timers. Waits for a permit first; that wait counts neither as CPU nor as wall-clock
-    /// time. All calls of one application together have at most half of the permits, and as many places among those
-    /// who wait: however many it makes at once, another application waits for few of them. The permit belongs to this
-    /// future: dropping it ends the guest before the permit is given back.
+    /// Needs a tokio runtime with timers. The run takes turns with those of other namespaces, see [`crate::share`]; those
+    /// waits count neither as CPU nor as wall-clock time. Dropping the future ends the guest.
     ///
     /// *Malicious guests*: every limit of [`GuestLimits`] holds; guest code gives way to other tasks at every tick.
     pub async fn run(&self, input: &Arc<RunInput>) -> RunOutcome {
@@ -155,34 +155,35 @@ impl Prepared {
     /// Runs a hook whose `cluster` and `http` requests go to a responder, and returns them with their responses. The run
     /// holds no permit while it waits for one, and that time counts towards its wall-clock limit.
     pub async fn run_with(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> (RunOutcome, Vec<Exchange>) {
-        let Linked { machine, lane, component, .. } = &*self.linked;
+        let Linked { lane, share, component, .. } = &*self.linked;
         let makes_requests = [Interface::Cluster, Interface::Http].iter().any(|it| component.interfaces().contains(it));
-        let _waiting = if makes_requests { machine.waiting_permit(lane).await } else { None };
-        let mut permit = machine.permit_by(lane).await;
-        if permit.is_none() {
-            return (fault("the sandbox is shutting down"), Vec::new());
-        }
-        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits));
+        let _waiting = if makes_requests { Some(lane.waiting_permit(share).await) } else { None };
+        let mut permit = Some(lane.permit(share).await);
+        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits), share);
         let (outbox, inbox) = makes_requests.then(|| mpsc::channel(1)).unzip();
         state.requests.outbox = outbox;
-        let clock = Arc::clone(&state.clock);
-        let mut store = machine.store(state);
         let serve = async {
             let Some(mut inbox) = inbox else { return std::future::pending().await };
             while let Some((request, reply)) = inbox.recv().await {
                 drop(permit.take());
                 let response = responder.respond(&request).await;
-                permit = machine.permit_by(lane).await;
+                permit = Some(lane.permit(share).await);
                 // The run may have timed out.
                 let _ = reply.send(response);
             }
             std::future::pending().await
         };
-        let returned = tokio::select! {
+        tokio::select! {
             biased;
-            returned = machine.drive(&clock, self.call_hook(&mut store, input)) => returned,
+            ended = share.run(Arc::clone(&state.clock), self.clone().run_in_store(state, Arc::clone(input))) => ended,
             never = serve => never,
-        };
+        }
+    }
+
+    async fn run_in_store(self, state: State, input: Arc<RunInput>) -> (RunOutcome, Vec<Exchange>) {
+        let (machine, clock) = (&self.linked.machine, Arc::clone(&state.clock));
+        let mut store = machine.store(state);
+        let returned = machine.drive(&clock, self.call_hook(&mut store, &input)).await;
         let mut state = store.into_data();
         let usage = state.usage();
         let end = returned.unwrap_or_else(|error| outcome::failed(&error, &self.limits, state.panic.take()));
@@ -213,7 +214,7 @@ impl Prepared {
         const EXPORT: &str = "check-settings";
         let text = settings.to_string();
         let access = Access::Instance(Arc::clone(instance));
-        let outcome = self.call::<_, CheckResults>(EXPORT, self.linked.exports.check, access, (&text,)).await;
+        let outcome = self.call::<_, CheckResults>(EXPORT, self.linked.exports.check, access, (text,)).await;
         outcome.and_then(|(verdict,)| {
             Ok(match verdict {
                 WitVerdict::Allow(warnings) => Verdict::Allow {
@@ -229,7 +230,7 @@ impl Prepared {
         const EXPORT: &str = "check-enabled";
         let text = values.to_string();
         let access = Access::Instance(Arc::clone(instance));
-        let outcome = self.call::<_, EnabledResults>(EXPORT, self.linked.exports.enabled, access, (&text,)).await;
+        let outcome = self.call::<_, EnabledResults>(EXPORT, self.linked.exports.enabled, access, (text,)).await;
         outcome.and_then(|(decision,)| match decision {
             Ok(WitDecision::Enabled) => Ok(None),
             Ok(WitDecision::Disabled(reason)) => Ok(Some(shown(&reason, MESSAGE_BYTES))),
@@ -241,7 +242,7 @@ impl Prepared {
     pub async fn project(&self, hook: &str, binding: &str, object: &Value) -> CallOutcome<Value> {
         const EXPORT: &str = "filter";
         let text = object.to_string();
-        let params = (hook, binding, text.as_str());
+        let params = (hook.to_owned(), binding.to_owned(), text);
         let outcome = self.call::<_, ProjectResults>(EXPORT, self.linked.exports.project, Access::Log, params).await;
         outcome.and_then(|(projection,)| match projection {
             Ok(text) => serde_json::from_str(&text).map_err(|error| CallError::Ended {
@@ -256,7 +257,7 @@ impl Prepared {
     pub async fn assess_health(&self, object: &Value) -> CallOutcome<Option<Health>> {
         const EXPORT: &str = "assess-health";
         let text = object.to_string();
-        let outcome = self.call::<_, AssessResults>(EXPORT, self.linked.exports.assess, Access::Log, (&text,)).await;
+        let outcome = self.call::<_, AssessResults>(EXPORT, self.linked.exports.assess, Access::Log, (text,)).await;
         outcome.and_then(|(health,)| {
             Ok(health.map(|health| Health {
                 status: match health.status {
@@ -280,35 +281,36 @@ impl Prepared {
         params: P,
     ) -> CallOutcome<R>
     where
-        P: ComponentNamedList + Lower + Send + Sync,
+        P: ComponentNamedList + Lower + Send + Sync + 'static,
         R: ComponentNamedList + Lift + Send + Sync + 'static,
     {
-        let linked = &self.linked;
-        let nothing = |error| CallOutcome { answer: Err(error), log: Vec::new(), usage: Usage::default() };
-        let Some(index) = index else { return nothing(CallError::NotExported { export }) };
-        let Some(_permit) = linked.machine.permit_by(&linked.lane).await else {
-            let end = RunEnd::HostFault { what: "the sandbox is shutting down".to_owned() };
-            return nothing(CallError::Ended { export, end });
+        let Some(index) = index else {
+            let answer = Err(CallError::NotExported { export });
+            return CallOutcome { answer, log: Vec::new(), usage: Usage::default() };
         };
-        let state = State::new(access, Arc::clone(&self.limits));
-        let clock = Arc::clone(&state.clock);
-        let mut store = linked.machine.store(state);
-        let returned = linked
-            .machine
-            .drive(&clock, async {
+        let Linked { lane, share, .. } = &*self.linked;
+        let _permit = lane.permit(share).await;
+        let state = State::new(access, Arc::clone(&self.limits), share);
+        let (Self { linked, limits }, clock) = (self.clone(), Arc::clone(&state.clock));
+        let work = async move {
+            let clock = Arc::clone(&state.clock);
+            let mut store = linked.machine.store(state);
+            let call = async {
                 let instance = linked.pre.instantiate_async(&mut store).await?;
                 let function = instance.get_typed_func::<P, R>(&mut store, index)?;
                 function.call_async(&mut store, params).await
-            })
-            .await;
-        let mut state = store.into_data();
-        let panic = state.panic.take();
-        CallOutcome {
-            answer: returned
-                .map_err(|error| CallError::Ended { export, end: outcome::failed(&error, &self.limits, panic) }),
-            usage: state.usage(),
-            log: state.take_log(),
-        }
+            };
+            let returned = linked.machine.drive(&clock, call).await;
+            let mut state = store.into_data();
+            let panic = state.panic.take();
+            CallOutcome {
+                answer: returned
+                    .map_err(|error| CallError::Ended { export, end: outcome::failed(&error, &limits, panic) }),
+                usage: state.usage(),
+                log: state.take_log(),
+            }
+        };
+        share.run(clock, work).await
     }
 }
 
@@ -322,8 +324,4 @@ impl<T> CallOutcome<T> {
     fn and_then<U>(self, then: impl FnOnce(T) -> Result<U, CallError>) -> CallOutcome<U> {
         CallOutcome { answer: self.answer.and_then(then), log: self.log, usage: self.usage }
     }
-}
-
-fn fault(what: &str) -> RunOutcome {
-    RunOutcome::new(RunEnd::HostFault { what: what.to_owned() }, Usage::default())
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, Panic, RunInput, Usage};
 use rand_chacha::ChaCha20Rng;
-use wasmtime::ResourceLimiter;
+use wasmtime::ResourceLimiterAsync;
 
 use crate::capability::log::Log;
 use crate::capability::metrics::Metrics;
@@ -16,6 +16,7 @@ use crate::capability::wasi::Wasi;
 use crate::external::Requests;
 use crate::machine::CallClock;
 use crate::outcome::Stop;
+use crate::share::{Reservation, Share};
 
 /// What a call may see.
 #[derive(Debug, Clone)]
@@ -49,7 +50,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn new(access: Access, limits: Arc<GuestLimits>) -> Self {
+    pub(crate) fn new(access: Access, limits: Arc<GuestLimits>, share: &Share) -> Self {
         let clock = Arc::new(CallClock::start(&limits));
         let values = match &access {
             Access::Run(input) => Document::new(Arc::clone(&input.values)),
@@ -58,7 +59,7 @@ impl State {
         let log = Log::new(&limits);
         Self {
             access,
-            memory: MemoryMeter::new(&limits),
+            memory: MemoryMeter::new(&limits, share.reservation(|pools| &pools.memory)),
             limits,
             clock,
             patches: Patches::default(),
@@ -130,13 +131,15 @@ pub(crate) struct MemoryMeter {
     /// Bytes and elements of the growth that was allowed last, in case that it fails.
     pending: (u64, u64),
     peak: u64,
+    /// Its part of the memory that all namespaces share.
+    pub(crate) reservation: Reservation,
 }
 
 impl MemoryMeter {
     /// Bytes of a table element.
     const ELEMENT: u64 = 8;
 
-    fn new(limits: &GuestLimits) -> Self {
+    fn new(limits: &GuestLimits, reservation: Reservation) -> Self {
         Self {
             bytes: 0,
             bytes_max: limits.memory_bytes,
@@ -144,6 +147,7 @@ impl MemoryMeter {
             elements_max: limits.table_elements,
             pending: (0, 0),
             peak: 0,
+            reservation,
         }
     }
 
@@ -190,9 +194,16 @@ fn difference(current: usize, desired: usize) -> u64 {
     u64::try_from(desired.saturating_sub(current)).unwrap_or(u64::MAX)
 }
 
-impl ResourceLimiter for MemoryMeter {
-    fn memory_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
+#[async_trait::async_trait]
+impl ResourceLimiterAsync for MemoryMeter {
+    async fn memory_growing(
+        &mut self,
+        current: usize,
+        desired: usize,
+        maximum: Option<usize>,
+    ) -> wasmtime::Result<bool> {
         self.grow(difference(current, desired), 0)?;
+        self.reservation.grow_to(self.bytes).await;
         Ok(self.within(desired, maximum))
     }
 
@@ -201,7 +212,12 @@ impl ResourceLimiter for MemoryMeter {
         Ok(())
     }
 
-    fn table_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
+    async fn table_growing(
+        &mut self,
+        current: usize,
+        desired: usize,
+        maximum: Option<usize>,
+    ) -> wasmtime::Result<bool> {
         let elements = difference(current, desired);
         self.grow(elements.saturating_mul(Self::ELEMENT), elements)?;
         Ok(self.within(desired, maximum))

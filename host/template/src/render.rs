@@ -171,6 +171,12 @@ pub trait Lookup {
     fn check_api_version(&self, _name: &str) -> Result<(), String> {
         Ok(())
     }
+
+    /// Called about once per MiB, before an evaluation reaches `total_bytes` as [`Limits::memory_bytes`] counts them. It may
+    /// block until the memory is available. False ends the render as its deadline does.
+    fn reserve_memory(&self, _total_bytes: u64) -> bool {
+        true
+    }
 }
 
 /// Helm's words for a kind that the server does not know; `why` is what the server said.

@@ -27,6 +27,7 @@ use super::Context;
 use super::filter_retries::FilterRetries;
 use super::instance::LoadedPackage;
 use super::selection::{Selection, Sharing};
+use super::snapshot_memory::SnapshotMemory;
 
 /// The tasks of all bindings. They end when this is dropped.
 pub(super) struct Bindings {
@@ -86,6 +87,7 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
         }
     }
     context.instance.data().snapshots = stores;
+    let all_bytes = Arc::default();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
             let selection = match Selection::of(context, &package, hook, binding).await {
@@ -101,6 +103,7 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
                 hook: hook.name.clone(),
                 binding: binding.clone(),
                 problem,
+                memory: SnapshotMemory::new(context, &all_bytes),
             };
             tasks.spawn(watched.run(selection, tell, opened.clone()));
         }
@@ -131,6 +134,7 @@ pub(super) fn not_synchronised(binding: &str, trouble: &Trouble) -> Failure {
         Trouble::Filter(why) => {
             (why.as_str(), "fix the filter to handle this object, or narrow the binding's selectors to exclude it")
         }
+        Trouble::TooLarge(why) => (why.as_str(), "narrow the binding's selectors or its filter, or raise the limit"),
     };
     Failure::new(NOT_SYNCHRONISED, format!("binding '{binding}' is not synchronised: {why}")).hint(hint)
 }
@@ -147,6 +151,8 @@ pub(super) enum Trouble {
     Watch(String),
     /// The filter failed for one of them.
     Filter(String),
+    /// The snapshot needs too much memory.
+    TooLarge(String),
 }
 
 impl Trouble {
@@ -159,7 +165,7 @@ impl Trouble {
     fn text(&self) -> &str {
         match self {
             Self::Silence => "",
-            Self::Watch(why) | Self::Filter(why) => why,
+            Self::Watch(why) | Self::Filter(why) | Self::TooLarge(why) => why,
         }
     }
 }
@@ -178,8 +184,15 @@ pub(super) async fn stop(context: &Context) {
     context.instance.data().snapshots.clear();
 }
 
-/// An object could not be projected.
-struct FilterFailed;
+/// An object could not be projected or kept.
+struct OutOfSync;
+
+/// The objects of a list that has not ended yet.
+#[derive(Default)]
+struct Listing {
+    objects: Vec<Projected>,
+    memory_bytes: u64,
+}
 
 struct Watched {
     context: Arc<Context>,
@@ -187,6 +200,7 @@ struct Watched {
     hook: String,
     binding: KubernetesBinding,
     problem: watch::Sender<Trouble>,
+    memory: SnapshotMemory,
 }
 
 /// Since when a watch is interrupted. It goes on by itself without a word, so silence is a good sign.
@@ -220,7 +234,7 @@ impl Watched {
     async fn run(self, selection: Selection, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
         let mut tell = Some(tell);
         let mut held: Vec<Change> = Vec::new();
-        let mut list: Vec<Projected> = Vec::new();
+        let mut list = Listing::default();
         let mut pause = FILTER_PAUSE_FIRST;
         let mut interruption = Interruption::default();
         let mut broken = false;
@@ -235,10 +249,14 @@ impl Watched {
             let quiet = interruption.quiet_at();
             let event = tokio::select! {
                 event = events.next() => event,
-                Some(object) = retries.due(), if !is_listing => {
-                    held.extend(self.put(&object, &mut retries).await.unwrap_or_default());
-                    continue;
-                }
+                Some(object) = retries.due(), if !is_listing => match self.put(&object, &mut retries).await {
+                    Ok(changes) => {
+                        held.extend(changes);
+                        continue;
+                    }
+                    // It fails again below, which starts a new list.
+                    Err(OutOfSync) => Some(Observation::Applied(Arc::new(Value::clone(&object)))),
+                },
                 changed = opened.changed(), if !is_open => match changed {
                     Ok(()) => continue,
                     Err(_) => return,
@@ -272,8 +290,10 @@ impl Watched {
             is_listing = !news;
             match self.take(event, &mut list, &mut retries).await {
                 Ok(changes) => held.extend(changes),
-                Err(FilterFailed) => {
+                Err(OutOfSync) => {
                     broken = true;
+                    list = Listing::default();
+                    self.release_unused_memory();
                     let why = self.problem.borrow().text().to_owned();
                     self.tell_state(Some(why)).await;
                     // Only a complete list makes the snapshot whole again, and nobody knows when the next would come. Those
@@ -326,51 +346,74 @@ impl Watched {
     async fn take(
         &self,
         event: Observation,
-        list: &mut Vec<Projected>,
+        list: &mut Listing,
         retries: &mut FilterRetries,
-    ) -> Result<Vec<Change>, FilterFailed> {
+    ) -> Result<Vec<Change>, OutOfSync> {
         Ok(match event {
             Observation::ListBegins => {
-                list.clear();
+                *list = Listing::default();
                 *retries = FilterRetries::default();
                 Vec::new()
             }
             Observation::Listed(object) => {
-                list.extend(self.project(&object, retries).await?);
+                if let Some(entry) = self.project(&object, retries).await? {
+                    list.memory_bytes += entry.memory_bytes();
+                    // The list replaces the snapshot, so only the larger one counts.
+                    self.reserve(list.memory_bytes.max(self.stored_bytes()))?;
+                    list.objects.push(entry);
+                }
                 Vec::new()
             }
             Observation::ListEnds => {
-                let list = std::mem::take(list);
-                self.with_store(|store| store.replace(list)).unwrap_or_default()
+                let changes = self.with_store(|store| store.replace(std::mem::take(list).objects));
+                self.release_unused_memory();
+                changes.unwrap_or_default()
             }
             Observation::Applied(object) => self.put(&object, retries).await?,
             Observation::Deleted(object) => {
                 retries.forget(&object);
                 let (namespace, name) = snapshot::key_of(&object);
-                self.with_store(|store| store.remove(&namespace, &name)).flatten().into_iter().collect()
+                let change = self.with_store(|store| store.remove(&namespace, &name));
+                self.release_unused_memory();
+                change.flatten().into_iter().collect()
             }
             Observation::Failed { .. } => Vec::new(),
         })
     }
 
+    fn stored_bytes(&self) -> u64 {
+        self.with_store(|store| store.memory_bytes()).unwrap_or(0)
+    }
+
+    fn reserve(&self, bytes: u64) -> Result<(), OutOfSync> {
+        self.memory.resize(bytes).map_err(|why| self.fail(Trouble::TooLarge(why)))
+    }
+
+    fn release_unused_memory(&self) {
+        // The store never has more than was reserved.
+        let _ = self.memory.resize(self.stored_bytes());
+    }
+
     /// The snapshot cannot be trusted until the next complete list.
-    fn filter_failed(&self, object: &Value, reason: &str) -> FilterFailed {
-        let trouble = Trouble::of_filter(object, reason);
+    fn fail(&self, trouble: Trouble) -> OutOfSync {
         let reason = trouble.text().to_owned();
         tracing::warn!(application = %self.context.instance.id, hook = self.hook, binding = self.binding.name, reason,
             "a binding is not synchronised");
         self.problem.send_replace(trouble);
         self.with_store(|store| store.fail(reason));
-        FilterFailed
+        OutOfSync
     }
 
-    async fn put(&self, object: &Value, retries: &mut FilterRetries) -> Result<Vec<Change>, FilterFailed> {
-        let entry = self.project(object, retries).await?;
-        Ok(entry.and_then(|entry| self.with_store(|store| store.put(entry))?).into_iter().collect())
+    async fn put(&self, object: &Value, retries: &mut FilterRetries) -> Result<Vec<Change>, OutOfSync> {
+        let Some(entry) = self.project(object, retries).await? else { return Ok(Vec::new()) };
+        self.reserve(self.stored_bytes() + entry.memory_bytes())?;
+        let change = self.with_store(|store| store.put(entry));
+        self.release_unused_memory();
+        Ok(change.flatten().into_iter().collect())
     }
 
     /// The snapshot entry of an object, if it gets one.
-    async fn project(&self, object: &Value, retries: &mut FilterRetries) -> Result<Option<Projected>, FilterFailed> {
+    async fn project(&self, object: &Value, retries: &mut FilterRetries) -> Result<Option<Projected>, OutOfSync> {
         let Self { context, package, hook, binding, .. } = self;
         match project(context, package, hook, binding, object).await {
             Ok(entry) => {
@@ -385,7 +428,7 @@ impl Watched {
                 }
                 Ok(self.with_store(|store| store.fallback(object, binding.keep_full_objects)).flatten())
             }
-            Err(reason) => Err(self.filter_failed(object, &reason)),
+            Err(reason) => Err(self.fail(Trouble::of_filter(object, &reason))),
         }
     }
 }

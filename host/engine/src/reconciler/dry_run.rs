@@ -23,7 +23,7 @@ use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::pipeline::{self, App};
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::run::{LogLine, RunInput};
-use barbless_domain::snapshot::SnapshotStore;
+use barbless_domain::snapshot::{Projected, SnapshotStore};
 use futures::StreamExt as _;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -33,6 +33,7 @@ use super::bindings::{self, Trouble};
 use super::external::Granted;
 use super::instance::LoadedPackage;
 use super::selection::{Selection, Sharing};
+use super::snapshot_memory::SnapshotMemory;
 use super::{Context, Instance, Services, hooks, jq, package, release};
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
@@ -223,31 +224,39 @@ pub async fn listed(
     let name = format!("{}/{}", hook.name, binding.name);
     let selection = Selection::of(context, package, hook, binding).await?;
     let events = selection.observe(context, Sharing::Alone);
-    let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, first_list(events)).await;
-    let objects =
-        first.unwrap_or(Err(Trouble::Silence)).map_err(|trouble| bindings::not_synchronised(&name, &trouble))?;
     let mut store = SnapshotStore::new(binding);
-    let mut projected = Vec::with_capacity(objects.len());
-    for object in objects {
-        let one = bindings::project(context, package, &hook.name, binding, &object).await;
-        if one.is_err() && bindings::is_cluster_wide(context, binding, &object) {
-            projected.extend(store.fallback(&object, binding.keep_full_objects));
-            continue;
-        }
-        projected.push(one.map_err(|why| bindings::not_synchronised(&name, &Trouble::of_filter(&object, &why)))?);
-    }
-    store.replace(projected);
+    let first = first_list(context, package, &hook.name, binding, &store, events);
+    let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, Box::pin(first)).await;
+    store.replace(first.unwrap_or(Err(Trouble::Silence)).map_err(|it| bindings::not_synchronised(&name, &it))?);
     Ok(store)
 }
 
-/// The first complete list of a watch, or why there is none.
-async fn first_list(events: impl futures::Stream<Item = Observation>) -> Result<Vec<Arc<Value>>, Trouble> {
-    let mut events = pin!(events);
-    let mut objects = Vec::new();
+/// The first complete list of a watch, projected, or why there is none.
+async fn first_list(
+    context: &Context,
+    package: &LoadedPackage,
+    hook: &str,
+    binding: &KubernetesBinding,
+    store: &SnapshotStore,
+    events: impl futures::Stream<Item = Observation>,
+) -> Result<Vec<Projected>, Trouble> {
+    let (mut events, memory) = (pin!(events), SnapshotMemory::new(context, &Arc::default()));
+    let (mut objects, mut bytes) = (Vec::new(), 0);
     while let Some(event) = events.next().await {
         match event {
-            Observation::ListBegins => objects.clear(),
-            Observation::Listed(object) => objects.push(object),
+            Observation::ListBegins => (objects, bytes) = (Vec::new(), 0),
+            Observation::Listed(object) => {
+                let entry = match bindings::project(context, package, hook, binding, &object).await {
+                    Ok(entry) => Some(entry),
+                    Err(_) if bindings::is_cluster_wide(context, binding, &object) => {
+                        store.fallback(&object, binding.keep_full_objects)
+                    }
+                    Err(why) => return Err(Trouble::of_filter(&object, &why)),
+                };
+                bytes += entry.as_ref().map_or(0, Projected::memory_bytes);
+                memory.resize(bytes).map_err(Trouble::TooLarge)?;
+                objects.extend(entry);
+            }
             Observation::ListEnds => return Ok(objects),
             Observation::Failed { reason, message } => return Err(Trouble::Watch(format!("{reason}: {message}"))),
             Observation::Applied(_) | Observation::Deleted(_) => {}

@@ -131,14 +131,12 @@ impl<'a> Patches<'a> {
 pub(super) async fn compiled(sandbox: &Sandbox, turns: &Arc<Semaphore>, program: &str) -> Result<JqFilter, JqError> {
     let (sandbox, program, runtime) = (sandbox.clone(), program.to_owned(), tokio::runtime::Handle::current());
     let turn = turn(turns).await?;
-    let reading = tokio::task::spawn_blocking(move || {
+    let share = sandbox.share().clone();
+    let reading = share.spawn_blocking(move || {
         let _turn = turn;
         runtime.block_on(sandbox.jq(&program))
     });
-    match reading.await {
-        Ok(read) => read,
-        Err(error) => std::panic::resume_unwind(error.into_panic()),
-    }
+    reading.await.map_err(|error| unavailable(&error.to_string()))?
 }
 
 impl Jq for Patches<'_> {
@@ -158,9 +156,9 @@ pub(super) async fn evaluate(filter: &JqFilter, turns: &Arc<Semaphore>, object: 
     let outputs = match filter.pick(&text) {
         Some(picked) => picked?,
         None => {
-            let filter = filter.clone();
+            let (share, filter) = (filter.share(), filter.clone());
             let turn = turn(turns).await?;
-            let work = tokio::task::spawn_blocking(move || {
+            let work = share.spawn_blocking(move || {
                 let _turn = turn;
                 filter.apply(&text)
             });

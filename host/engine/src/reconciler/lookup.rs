@@ -5,12 +5,13 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_cluster::{Capabilities, Cluster};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_sandbox::share::BlockingTask;
 use barbless_template::Lookup;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -29,11 +30,12 @@ pub(crate) struct ClusterLookup {
     has_failed: Cell<bool>,
     redactor: Arc<Redactor>,
     runtime: Handle,
-    until: Instant,
+    time: Duration,
+    task: BlockingTask,
 }
 
 impl ClusterLookup {
-    /// For one rendering, which must end in time; to be made where a runtime is.
+    /// For one render, on its thread, which has entered the runtime. Blocks until it is the namespace's turn.
     pub(super) fn new(context: &Context, grant: Grant, time: Duration, capabilities: Arc<Capabilities>) -> Self {
         Self {
             capabilities,
@@ -45,8 +47,19 @@ impl ClusterLookup {
             has_failed: Cell::default(),
             redactor: Arc::clone(&context.instance.redactor),
             runtime: Handle::current(),
-            until: Instant::now() + time,
+            time,
+            task: context.services.sandbox.share().blocking_task(),
         }
+    }
+
+    /// Whether the render is out of time. It first lets other namespaces have their turn.
+    pub(super) fn is_late(&self) -> bool {
+        self.task.checkpoint();
+        self.time_left().is_zero()
+    }
+
+    fn time_left(&self) -> Duration {
+        self.time.saturating_sub(self.task.elapsed())
     }
 
     /// The permissions that reads lacked. Such a read finds nothing, so that the render goes on and one denial can list
@@ -114,15 +127,15 @@ impl Lookup for ClusterLookup {
         super::capabilities::check(&self.capabilities, name).inspect_err(|_| self.has_failed.set(true))
     }
 
+    fn reserve_memory(&self, total_bytes: u64) -> bool {
+        self.task.reserve_memory(total_bytes, self.time_left())
+    }
+
     fn lookup(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Result<Value, String> {
         let gvk = Gvk::parse(api_version, kind).map_err(|error| error.to_string())?;
-        let left = self.until.saturating_duration_since(Instant::now());
-        let answer = self.runtime.block_on(async {
-            match tokio::time::timeout(left, self.read(&gvk, namespace, name)).await {
-                Ok(answer) => answer,
-                Err(_) => Err("the API server did not respond while rendering".to_owned()),
-            }
-        });
+        let read = tokio::time::timeout(self.time_left(), self.read(&gvk, namespace, name));
+        let answer = self.task.without_cpu(|| self.runtime.block_on(read));
+        let answer = answer.unwrap_or_else(|_| Err("the API server did not respond while rendering".to_owned()));
         answer.inspect_err(|_| self.has_failed.set(true))
     }
 }

@@ -196,13 +196,14 @@ impl ReleaseRenderer<'_> {
             },
         };
         context.instance.redactor.add_texts(view.registry.iter().filter_map(|it| it["dockercfg"].as_str()));
-        let lookup = ClusterLookup::new(context, package.grant.clone(), RENDER_DEADLINE, capabilities);
-        let (package, state) = (Arc::clone(package), state.clone());
-        let (result, lookup_failed, missing) = tokio::task::spawn_blocking(move || {
+        let (owner, package, state) = (Arc::clone(context), Arc::clone(package), state.clone());
+        let rendering = context.services.sandbox.share().spawn_blocking(move || {
+            let lookup = ClusterLookup::new(&owner, package.grant.clone(), RENDER_DEADLINE, capabilities);
+            drop(owner);
             (render_with_own_crds(&package.package, view, &lookup, &state), lookup.has_failed(), lookup.into_missing())
-        })
-        .await
-        .map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
+        });
+        let (result, lookup_failed, missing) =
+            rendering.await.map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
         let output = match result {
             Ok(output) => output,
             Err(failure) => {

@@ -12,6 +12,7 @@ use barbless_domain::values;
 use barbless_template as template;
 use serde_json::{Map, Value, json};
 
+use super::lookup::ClusterLookup;
 use super::seed::Seed;
 
 /// Rendering that takes longer than this is stopped: a template is as untrusted as a hook.
@@ -63,20 +64,21 @@ pub(super) fn default_release_name(package: &Package, namespace: &str, name: &st
 pub(super) fn render_with_own_crds(
     package: &Package,
     mut view: View,
-    lookup: &dyn template::Lookup,
+    lookup: &ClusterLookup,
     state: &template::ReleaseState,
 ) -> Result<template::ReleaseRender, Failure> {
+    let late = &|| lookup.is_late();
     if view.is_install
         && package.source.iter().any(|(path, _)| path.starts_with("crds/") || path.starts_with("charts/"))
     {
-        let (only_crds, _) = render_with(package, view.clone(), lookup, |input, options| {
+        let (only_crds, _) = render_with(package, view.clone(), lookup, late, |input, options| {
             options.skip_templates = true;
             template::render_with(input, options)
         })?;
         view.api_versions.extend(only_crds.crds.iter().flat_map(|it| served_versions(&it.object)));
     }
     let (mut release, warning) =
-        render_with(package, view, lookup, |input, options| template::render_release(input, options, state))?;
+        render_with(package, view, lookup, late, |input, options| template::render_release(input, options, state))?;
     release.rendered.warnings.extend(warning);
     prune_crds(&mut release.rendered);
     Ok(release)
@@ -95,7 +97,9 @@ fn served_versions(crd: &Value) -> impl Iterator<Item = String> {
 
 /// Renders a package without a cluster.
 pub fn render_package(package: &Package, view: View, is_seed_secret: bool) -> Result<template::Rendered, Failure> {
-    let (mut rendered, warning) = render_with(package, view, &template::NoLookup, |input, options| {
+    let begun = Instant::now();
+    let late = &|| begun.elapsed() >= RENDER_DEADLINE;
+    let (mut rendered, warning) = render_with(package, view, &template::NoLookup, late, |input, options| {
         render_offline(input, options, is_seed_secret)
     })?;
     rendered.warnings.extend(warning);
@@ -124,6 +128,7 @@ fn render_with<T>(
     package: &Package,
     mut view: View,
     lookup: &dyn template::Lookup,
+    late: &dyn Fn() -> bool,
     render: impl FnOnce(&template::Input<'_>, &mut template::Options) -> Result<T, template::Error>,
 ) -> Result<(T, Option<String>), Failure> {
     let files = files_of(package, "");
@@ -149,8 +154,6 @@ fn render_with<T>(
         }
     };
     roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
-    let begun = Instant::now();
-    let late = || begun.elapsed() >= RENDER_DEADLINE;
     let first = template::Input::first(&files, &release, &view.namespace);
     let mut input = template::Input {
         values,
@@ -172,7 +175,7 @@ fn render_with<T>(
         now_unix_ms: i64::try_from(view.now.0).unwrap_or(i64::MAX),
         seed: view.seed.0,
         lookup,
-        deadline: &late,
+        deadline: late,
         ..first
     };
     input.skip_schema_validation = validate_without_hook_keys(package, &view.settings, &mut input)

@@ -1,11 +1,13 @@
-//! One application cannot take the permits of another, however many calls it makes at once. Counted in calls, not in time.
+//! One application or namespace cannot take the CPU or memory of another, however many calls it makes at once. Counted in calls, not in time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use barbless_domain::grant::Grant;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::limits::{GuestLimits, JqLimits};
+use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Component, Config, Prepared, Sandbox};
 use serde_json::json;
 
@@ -106,4 +108,69 @@ fn checks_of_settings_and_filters_pass_the_same_lane() {
         let over = over.load(Ordering::Relaxed) - before;
         assert!(over <= 2, "{over} calls");
     });
+}
+
+/// Far more than the tests take, so that a call that had to wait for such a run would show.
+const ENDLESS_MS: u64 = 20_000;
+
+fn in_namespace(
+    sandbox: &Sandbox,
+    component: &Component,
+    namespace: &str,
+    name: &str,
+    limits: &GuestLimits,
+) -> Prepared {
+    let application = ApplicationId::new(namespace, name).expect("a valid name");
+    sandbox.prepare(component, &application, &Grant::with(Vec::new())).expect("it can be linked").with_limits(limits)
+}
+
+#[test]
+fn looping_namespaces_are_preempted_for_another_one() {
+    wait(async {
+        let sandbox = small(2);
+        let endless = sandbox.load(Guest::run("(loop $l br $l)").component()).await.unwrap();
+        let long = GuestLimits { cpu_ms: ENDLESS_MS, ..limits() };
+        let hog =
+            |number| in_namespace(&sandbox, &endless, &format!("ns-{}", number % 5), &format!("hog-{number}"), &long);
+        // It needs more CPU time than its credit.
+        let other = in_namespace(&sandbox, &endless, "other", "web", &GuestLimits { cpu_ms: 150, ..limits() });
+        let over = over_before(&Vec::from_iter((0..50).map(hog)), async {
+            assert_eq!(other.run(&Arc::new(input())).await.end.reason(), "HookCpuTimeExceeded");
+        });
+        assert_eq!(over.await, 0);
+    });
+}
+
+#[test]
+fn looping_jq_programs_are_preempted_for_a_hook() {
+    let sandbox = Sandbox::new(Config { in_flight: 1, pooling: false, ..Config::new(Compiler::InProcess) }).unwrap();
+    let endless = wait(sandbox.load(Guest::run("(loop $l br $l)").component())).unwrap();
+    let other = in_namespace(&sandbox, &endless, "other", "web", &GuestLimits { cpu_ms: 150, ..limits() });
+    let jq_limits = JqLimits { cpu_ms: 2_000, wall_ms: 120_000, ..JqLimits::default() };
+    let filter = wait(sandbox.for_namespace("hog").jq_with("last(range(infinite))", jq_limits)).unwrap();
+    std::thread::scope(|scope| {
+        let hog = scope.spawn(|| filter.apply(b"null").unwrap_err());
+        assert_eq!(wait(other.run(&Arc::new(input()))).end.reason(), "HookCpuTimeExceeded");
+        assert!(!hog.is_finished());
+        assert_eq!(hog.join().unwrap().reason(), "JqTimedOut");
+    });
+}
+
+#[test]
+fn a_run_waits_for_memory_that_other_work_holds() {
+    let mut resources = Resources::default();
+    resources.memory = "48Mi".parse().unwrap();
+    let sandbox = Sandbox::with_resources(Config { pooling: false, ..config(Compiler::InProcess) }, resources).unwrap();
+    let grows = wait(sandbox.load(Guest::run("(memory.grow (i32.const 40)) drop").component())).unwrap();
+    let quick = wait(sandbox.load(Guest::run("").component())).unwrap();
+    let run = |component, wall_ms| {
+        let prepared = in_namespace(&sandbox, component, "other", "web", &GuestLimits { wall_ms, ..limits() });
+        wait(prepared.run(&Arc::new(input()))).end
+    };
+    let render = sandbox.for_namespace("hog").share().blocking_task();
+    assert!(render.reserve_memory(5 << 20, Duration::ZERO));
+    assert_eq!(run(&grows, 100).reason(), "HookTimedOut", "5 and 2.5 MiB do not leave an eighth of 8");
+    assert!(run(&quick, 60_000).is_ok());
+    drop(render);
+    assert!(run(&grows, 60_000).is_ok());
 }

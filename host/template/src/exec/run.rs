@@ -21,6 +21,9 @@ use crate::{
 /// How often the caller's deadline is asked, in steps: often enough to stop within a millisecond.
 const DEADLINE_EVERY: u64 = 1024;
 
+/// Bytes by which [`Lookup::reserve_memory`] is asked ahead.
+const RESERVE_STEP: u64 = 1 << 20;
+
 type Steps = u64;
 
 /// An answer of the cluster, and its bytes.
@@ -47,6 +50,7 @@ pub(crate) struct Run<'r> {
     steps: Steps,
     deadline_at: Steps,
     allocated: u64,
+    reserved: u64,
     written: usize,
     depth: u32,
     /// Maps that `set` and its family changed: only these can be part of a cycle, and cycles are cut when the run ends.
@@ -77,6 +81,7 @@ impl<'r> Run<'r> {
             steps: 0,
             deadline_at: 0,
             allocated: 0,
+            reserved: RESERVE_STEP,
             written: 0,
             depth: 0,
             changed: Vec::new(),
@@ -176,7 +181,16 @@ impl<'r> Run<'r> {
 
     pub(crate) fn allocate(&mut self, bytes: usize) -> Result<(), Limit> {
         self.allocated = self.allocated.saturating_add(bytes as u64);
-        if self.allocated > self.limits.memory_bytes { Err(Limit::Memory) } else { Ok(()) }
+        if self.allocated > self.limits.memory_bytes {
+            return Err(Limit::Memory);
+        }
+        if self.allocated > self.reserved {
+            self.reserved = self.allocated.saturating_add(RESERVE_STEP);
+            if !self.lookup.reserve_memory(self.reserved) {
+                return Err(Limit::Deadline);
+            }
+        }
+        Ok(())
     }
 
     /// Accounts for a string before it is made.

@@ -154,6 +154,10 @@ impl Lookup for MaskedLookup<'_> {
         self.cluster.inner.check_api_version(name)
     }
 
+    fn reserve_memory(&self, total_bytes: u64) -> bool {
+        self.cluster.inner.reserve_memory(total_bytes)
+    }
+
     fn lookup(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Result<Json, String> {
         let query = [api_version, kind, namespace, name].map(str::to_owned);
         Ok(self.adjust(&query, self.cluster.get(&query)?))
