@@ -9,6 +9,7 @@ use axum::extract::{DefaultBodyLimit, RawQuery, State};
 use axum::{Json, Router};
 use barbless_cluster::User;
 use barbless_domain::admission::{self, Decision, Facts};
+use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
 use barbless_domain::event::Failure;
@@ -16,11 +17,13 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::requirement::Requirements;
 use barbless_domain::run::Instance;
+use barbless_domain::share::Sharing;
 use barbless_domain::values::SETTINGS;
 use barbless_engine::process::blocking;
 use barbless_engine::reconciler::library::{Compiled, Loan};
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{chain, failure_of, printable};
+use barbless_sandbox::share::Pool;
 use barbless_sandbox::{Sandbox, Verdict, World};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
@@ -46,8 +49,8 @@ const KEPT_BYTES: usize = 8 * 1024 * 1024;
 const REVIEWS: u32 = 64;
 /// Threads that parse, load packages and check schemas.
 const THREADS: usize = 4;
-/// Calls of `check-settings` at once. The sandbox is fair between applications, but a caller can make up any number.
-const CHECKS: usize = 2;
+/// Calls of `check-settings` at once, and of one namespace. A caller can make up any number of applications.
+const CHECKS: (u64, u64) = (16, 2);
 /// Reviews that wait for a compilation, which goes on after they are answered.
 const COMPILING: usize = 64;
 
@@ -58,7 +61,7 @@ struct Webhook {
     compiling: Arc<Semaphore>,
     nodes: Arc<Semaphore>,
     threads: Arc<Semaphore>,
-    checks: Semaphore,
+    checks: Pool,
 }
 
 /// The webhook at [`PATH`].
@@ -69,7 +72,7 @@ pub fn router(shared: Arc<Shared>) -> Router {
         compiling: Arc::new(Semaphore::new(COMPILING)),
         nodes: Arc::new(Semaphore::new(ALL_NODES as usize)),
         threads: Arc::new(Semaphore::new(THREADS)),
-        checks: Semaphore::new(CHECKS),
+        checks: Pool::new(CHECKS.0, CHECKS.1, Sharing::RoundRobin),
     };
     Router::new()
         .route(PATH, axum::routing::post(answer))
@@ -209,6 +212,7 @@ impl Webhook {
         let id = id.clone();
         bounded(&self.threads, move || match fetched {
             Ok(source) => Ok((Package::load(source).map_err(|problems| failure_of(&problems))?, None)),
+            Err(failure) if is_unverified(&failure) => Err(failure),
             Err(failure) => match published.and_then(|it| metadata::outline(&id, &it["status"])) {
                 Some(outline) => Ok((outline, Some(failure))),
                 None => Err(failure),
@@ -289,12 +293,13 @@ impl Webhook {
             package_version: version.version().to_string(),
             is_module: false,
         });
-        let sandbox = self.shared.services.sandbox_for(&trust);
+        let sandbox = self.shared.services.sandbox_for(&trust).for_namespace(id.namespace());
         for (path, component) in Arc::clone(self).compile(package, sandbox.clone()).await?.components {
             if !component.has(World::CheckSettings) {
                 continue;
             }
-            let _turn = self.checks.acquire().await;
+            let turn = self.checks.reservation(id.namespace().into());
+            turn.grow_to(1).await;
             let prepared = sandbox.prepare(&component, id, &grant);
             let prepared =
                 prepared.map_err(|error| Failure::new(error.reason(), format!("{path}: {}", chain(&error))))?;

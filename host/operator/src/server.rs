@@ -18,6 +18,7 @@ use certificates::Certificates;
 mod args;
 mod certificates;
 mod connections;
+mod peers;
 #[cfg(test)]
 mod tests;
 pub mod tls;

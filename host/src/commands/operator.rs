@@ -5,6 +5,7 @@ use barbless_engine::setup;
 use barbless_operator::config;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_sandbox::share::Resources;
 
 /// Runs the command.
 ///
@@ -14,9 +15,10 @@ pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
     allow_many_connections();
     let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let config = Config::new(args, client.default_namespace())?;
-    let sandbox =
-        setup::sandbox(config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?
-            .with_overrides(args.limits.overrides());
+    let mut resources = Resources::default();
+    (resources.memory, resources.lower_priority) = (args.memory_limit.unwrap_or_default(), true);
+    let cache = config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
+    let sandbox = setup::sandbox_sharing(cache, resources)?.with_overrides(args.limits.overrides());
     let mut interrupted = std::pin::pin!(barbless_engine::process::interrupted());
     let operator = tokio::select! {
         biased;

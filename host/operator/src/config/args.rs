@@ -84,6 +84,10 @@ pub struct Operator {
     /// Total size of the run records kept for all applications, in MiB.
     #[arg(long, default_value_t = 16, value_name = "MIB")]
     pub run_records_mib: u16,
+    /// The memory limit of the operator's container, from which the pools for hooks, renders, snapshots and compilers
+    /// are sized. Default: 6Gi.
+    #[arg(long, env = "BARBLESS_MEMORY_LIMIT", value_name = "SIZE")]
+    pub memory_limit: Option<barbless_domain::share::MemoryBudget>,
     /// Custom health checks.
     #[command(flatten)]
     pub health: barbless_engine::health::HealthChecks,

@@ -1,8 +1,6 @@
 //! Connections, handshakes and bodies. Anybody in the cluster can reach the port, so each has a bound.
 
-use std::collections::HashMap;
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,12 +22,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::ServiceExt as _;
 
+use super::peers::Peers;
 use super::{TUNNEL_PATH, TUNNEL_PROTOCOL};
 
-/// Open connections, handshakes included: half of the usual limit of open files. More wait in the backlog.
-const CONNECTIONS: usize = 512;
-/// Of one address, so that one Pod cannot lock the API server out. More are closed.
-const CONNECTIONS_PER_PEER: usize = 256;
 /// Open tunnels. They have the address of the API server, and must not use up its connections.
 const TUNNELS: usize = 32;
 /// For a handshake, and again for a body.
@@ -84,9 +79,8 @@ pub(crate) async fn serve(listener: TcpListener, acceptor: TlsAcceptor, router: 
 
 impl Connections {
     async fn accept(self: &Arc<Self>, listener: TcpListener) {
-        let all = Arc::new(Semaphore::new(CONNECTIONS));
-        let mut peers: HashMap<IpAddr, Arc<Semaphore>> = HashMap::new();
-        while let Ok(of_all) = Arc::clone(&all).acquire_owned().await {
+        let mut peers = Peers::default();
+        loop {
             let (stream, from) = match listener.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
@@ -95,15 +89,13 @@ impl Connections {
                     continue;
                 }
             };
-            peers.retain(|_, peer| peer.available_permits() < CONNECTIONS_PER_PEER);
-            let peer = peers.entry(from.ip()).or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_PER_PEER)));
-            let Ok(of_peer) = Arc::clone(peer).try_acquire_owned() else { continue };
+            let Some(close) = peers.admit(from.ip()) else { continue };
             // Only latency depends on it.
             let _ = stream.set_nodelay(true);
             let connection = Arc::clone(self).connection(stream, true);
             self.tasks.spawn(async move {
-                connection.await;
-                drop((of_all, of_peer));
+                let _closed = close.drop_guard_ref();
+                close.run_until_cancelled(connection).await;
             });
         }
     }
