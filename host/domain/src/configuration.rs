@@ -44,6 +44,7 @@ pub struct Configuration {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trust {
     as_requested: bool,
+    as_approved: bool,
     /// Whether `as_requested` covers other namespaces, as it does for modules.
     across_namespaces: bool,
     permissions: Vec<Permission>,
@@ -59,17 +60,38 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// The grant for a package that asks for this.
+    /// The grant for a package that asks for this. If it [needs approval](Self::needs_approval), check that first.
     #[must_use]
     pub fn grant(&self, requested: &[Permission]) -> Grant {
-        let requested = if self.as_requested { requested } else { &[] };
-        let mut grant = Grant::with(needs::as_requested(requested, self.across_namespaces));
+        let mut grant = Grant::with(match self {
+            Self { as_approved: true, .. } => requested.to_vec(),
+            Self { as_requested: true, .. } => needs::as_requested(requested, self.across_namespaces),
+            _ => Vec::new(),
+        });
         grant.permissions.extend_from_slice(&self.permissions);
         if let Some(interfaces) = &self.interfaces {
             grant.set_interfaces(interfaces);
         }
         grant.interfaces.extend(&self.extra_interfaces);
         grant
+    }
+
+    /// Whether the package may only run with an [approval](crate::grant::approval) of its request.
+    #[must_use]
+    pub fn needs_approval(&self) -> bool {
+        self.as_approved
+    }
+
+    /// Whether every version of the package gets what it requests.
+    #[must_use]
+    pub fn is_as_requested(&self) -> bool {
+        self.as_requested
+    }
+
+    /// The same without any HTTP destination.
+    #[must_use]
+    pub fn without_http(self) -> Self {
+        Self { http: HttpGrant::default(), ..self }
     }
 
     /// The hosts and networks that hooks may send HTTP requests to.
@@ -167,6 +189,8 @@ struct Rule {
     #[serde(default)]
     as_requested: bool,
     #[serde(default)]
+    as_approved: bool,
+    #[serde(default)]
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     #[serde(default)]
@@ -193,6 +217,7 @@ impl Rule {
                 is_excluded: false,
             },
             as_requested: self.as_requested,
+            as_approved: self.as_approved,
             across_namespaces: self.as_requested && !self.modules.is_empty(),
             permissions: self.permissions,
             interfaces: self.interfaces,
@@ -249,6 +274,10 @@ impl Configuration {
                      their own";
                 reading.refuse(&format!("/grants/{index}/modules"), &why);
             }
+            if rule.as_approved && (rule.as_requested || !rule.modules.is_empty()) {
+                let why = "cannot be combined with `asRequested` or `modules`";
+                reading.refuse(&format!("/grants/{index}/asApproved"), &why);
+            }
             let limits = reading.limits(&format!("/grants/{index}/limits"), rule.limits.as_ref());
             grants.push((rule, limits));
         }
@@ -272,6 +301,12 @@ impl Configuration {
     pub fn absent_modules(&self) -> AbsentModules {
         let listed = |disabled| AbsentModules { disabled, ..AbsentModules::all_disabled() };
         self.removed_modules.clone().map(listed).unwrap_or_default()
+    }
+
+    /// Whether any grant has `asApproved`.
+    #[must_use]
+    pub fn uses_approvals(&self) -> bool {
+        self.grants.iter().any(|(rule, _)| rule.as_approved)
     }
 
     /// Which violations of the policy are denied.

@@ -106,7 +106,7 @@ pub enum Event {
     Requirements(Vec<String>),
     /// What templates see of the platform changed.
     PlatformChanged,
-    /// A bundle that could not be fetched or loaded may be available now.
+    /// A bundle that could not be fetched or loaded may be available or approved now.
     CatalogueChanged,
     /// A schedule is due.
     ScheduleDue {

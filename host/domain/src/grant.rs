@@ -28,6 +28,8 @@ use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
 
+pub mod approval;
+pub mod difference;
 mod kinds;
 pub mod needs;
 mod object;

@@ -46,6 +46,7 @@ pub mod schedule;
 pub mod schema;
 pub mod sensitive;
 pub mod settings_from;
+pub mod share;
 pub mod snapshot;
 pub mod status;
 pub mod values;

@@ -36,6 +36,7 @@ mod task;
 mod tests;
 mod tracked;
 mod turn;
+mod unapproved;
 
 use tracked::Tracked;
 use turn::Turns;
@@ -134,7 +135,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
-        Event::CatalogueChanged => app.catalogue_changed(),
+        Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
         Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
         Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
@@ -357,7 +358,8 @@ impl App {
 
     // ---- events ----
 
-    fn catalogue_changed(&mut self) {
+    fn catalogue_changed(&mut self, now: Time, out: &mut Vec<Effect>) {
+        self.recheck_approval(now, out);
         if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Deploy { .. } | Task::Load { .. })) {
             self.lifecycle.hurry();
         }

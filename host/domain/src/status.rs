@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::event::Failure;
+use crate::grant::approval::AWAITING_APPROVAL;
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::hook::Stage;
 use crate::limits::STATUS_MESSAGE_BYTES;
@@ -134,7 +135,7 @@ impl Status {
 /// The state in words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
     pub state: String,
     /// Why.
     pub message: String,
@@ -228,6 +229,7 @@ fn of_lifecycle(app: &App) -> Status {
         hint: Some("the hook does not run until its snapshot is in sync again".to_owned()),
     });
     let mut blockers: Vec<Blocker> = unmet.into_iter().collect();
+    blockers.extend(facts.unapproved.as_ref().map(|it| Blocker::new((&it.reason, &it.message, it.hint.as_deref()))));
     let known = [&facts.filesystem, &facts.loaded, &facts.converge, &facts.configured, &facts.hooks, &facts.manifests];
     blockers.extend(known.into_iter().filter_map(Condition::failure).map(Blocker::new));
     blockers.extend(degraded);
@@ -392,7 +394,7 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     let updating = facts.updating();
     let blocker = blockers.iter().find(|blocker| match blocker.reason.as_str() {
         "SettingsInvalid" => false,
-        "DownloadFailed" | "LoadFromFilesystemFailed" => !updating,
+        "DownloadFailed" | "LoadFromFilesystemFailed" | AWAITING_APPROVAL => !updating,
         _ => true,
     });
     let scaled = match blocker {
@@ -473,6 +475,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
         let served = updating
             && matches!(blocker.reason.as_str(), "DownloadFailed" | "LoadFromFilesystemFailed" | "SettingsInvalid");
         let state = match (facts.installed, served) {
+            _ if blocker.reason == AWAITING_APPROVAL => AWAITING_APPROVAL,
             (_, true) => "Updating",
             (true, false) if !updating => "Degraded",
             _ => "Failed",

@@ -104,3 +104,14 @@ fn a_bad_value_in_a_grant_file_is_reported_at_its_key() {
     let problems = Trust::parse(&document).unwrap_err();
     assert_eq!((problems[0].line, problems[0].path.as_str()), (Some(2), "httpNetworks"));
 }
+
+#[test]
+fn as_approved_stands_alone_and_is_for_applications() {
+    let parse = |rule: &str| {
+        Configuration::parse("c.yaml", &format!("{{kind: {KIND}, grants: [{{{rule}, asApproved: true}}]}}"))
+    };
+    assert!(parse("packages: [shop]").unwrap().trust("local", "shop", "web").needs_approval());
+    for rule in ["packages: [shop], asRequested: true", "modules: [cni]"] {
+        assert!(parse(rule).unwrap_err()[0].message.contains("cannot be combined"), "{rule}");
+    }
+}

@@ -264,7 +264,12 @@ impl App {
                 self.release = false;
             }
             Task::Deploy { .. } if ended_well => self.facts.filesystem = Condition::True,
-            Task::Load { .. } if ended_well => self.facts.loaded = Condition::True,
+            Task::Load { version } if ended_well => {
+                self.facts.loaded = Condition::True;
+                if self.facts.target.as_ref() == Some(version) {
+                    self.facts.unapproved = None;
+                }
+            }
             _ => {}
         }
     }
@@ -288,7 +293,7 @@ impl App {
     }
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
-        if self.postpone_suspension(task, &failure, now) {
+        if self.postpone_suspension(task, &failure, now) || self.await_approval(task, &failure, now) {
             return;
         }
         // A package that cannot be had does not keep its application from being removed. A registry may come back, so

@@ -19,7 +19,9 @@ impl App {
         let version = desired.version.clone();
         self.values_loop = 0;
         self.candidate = None;
-        self.facts.target = Some(version.clone());
+        if self.facts.target.replace(version.clone()).as_ref() != Some(&version) {
+            self.facts.unapproved = None;
+        }
         self.push(Task::Deploy { version: version.clone() }, now);
         self.push(Task::Load { version }, now);
         self.push(Task::Switch(SwitchAt::Stop), now);
@@ -145,6 +147,7 @@ impl App {
         let version = self.facts.version.clone().unwrap_or_else(|| desired.version.clone());
         let step = desired.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
         self.removing = true;
+        self.facts.unapproved = None;
         self.facts.refused_rollback = None;
         self.cause = Cause::RemovalStarted;
         self.next_drift = None;
@@ -191,7 +194,7 @@ impl App {
     }
 
     pub(super) fn push(&mut self, task: Task, now: Time) {
-        // The lifecycle queue never holds more than one operation of seven tasks and one that is being cancelled.
+        // The lifecycle queue never holds more than one operation of eight tasks and one that is being cancelled.
         if let Err(full) = self.lifecycle.push(task, now) {
             self.facts.dropped = Some(full.to_string());
         }

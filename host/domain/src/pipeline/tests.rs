@@ -16,6 +16,7 @@ mod hooks;
 mod policies;
 mod rollback;
 mod suspension;
+mod unapproved;
 
 fn id() -> ApplicationId {
     ApplicationId::new("demo", "web").unwrap()

@@ -106,6 +106,8 @@ pub const AREAS: &[Area] = &[
         row("BadAnswer", Failed, "The operator's response is not valid JSON."),
         row("BadImpersonation", Usage, "The request impersonates something other than one user and its groups."),
         row("BadQuery", Usage, "The query string of a request to the operator is invalid."),
+        row("ConfirmationRequired", Usage, "`barbless approve` has shown the request, and nobody has confirmed it.")
+            .fix("Run it on a terminal, or pass `--id` or `--yes`."),
         row("Forbidden", Failed, "RBAC does not allow the request, or a module's validating webhook rejected it.")
             .fix("For RBAC, bind the role that the message describes.").except("6 in commands that query the operator"),
         row("ModuleNotFound", NotFound, "There is no such Module.").fix("List them with `barbless get module/`."),
@@ -115,14 +117,14 @@ pub const AREAS: &[Area] = &[
             .fix("Run `barbless why`."),
         row("NotLeader", Failed, "This replica of the operator does not hold the Lease.")
             .fix("Retry after the leader change."),
-        row("NothingToApprove", Failed, "No deletion is waiting for approval."),
+        row("NothingToApprove", Failed, "Nothing is waiting for approval."),
         row("OperatorNotFound", NotFound, "No running operator with `--secure-listen` was found.")
             .fix("Name its namespace with `--operator-namespace`."),
         row("OperatorNotVerified", Failed, "The TLS handshake with the operator failed, so no credentials were sent.")
             .fix("Check `--operator-namespace` and `--operator-address`."),
         row("OperatorUnreachable", Failed, "The connection to the operator failed."),
         row("RequestChanged", Failed,
-            "The pending deletion is not the one being approved, or the status is out of date.")
+            "The pending request is not the one being approved, or the status is out of date.")
             .fix("Check it again with `barbless why`."),
         row("ReviewFailed", Failed, "The operator could not check the caller with the API server.")
             .fix("See its log. It needs the roles `system:auth-delegator` and \
@@ -374,6 +376,11 @@ pub const AREAS: &[Area] = &[
             .fix("Store the hook's value under its own key, such as `/internal`."),
     ] },
     Area { title: "Denials", reasons: &[
+        row("ApprovalsUnknown", Failed, "The operator cannot list ApplicationApprovals.")
+            .fix("Install their CRD, and let the operator list and watch them."),
+        row("AwaitingApproval", Denied,
+            "No ApplicationApproval covers the package and the permissions that it requests.")
+            .fix("Review it with `barbless approve`."),
         row("ClusterScopeNotGranted", Denied,
             "A rendered object is cluster-scoped, and the grant does not allow its kind cluster-wide.")
             .fix("Grant the kind with `cluster: true`, or remove the object."),
@@ -393,6 +400,9 @@ pub const AREAS: &[Area] = &[
         row("NotGranted", Denied, "The grant lacks a permission that a hook or template needs.")
             .fix("Add the permission from the message to the manifest and to the grant."),
         row("PackageNotAllowed", Denied, "`allowedPackages` does not list the package for this namespace."),
+        row("PermissionsWidened", Denied,
+            "A warning: `asRequested` grants a new version more than the installed one had.")
+            .fix("Use `asApproved` to review such versions first."),
         row("PodSecurityNotGranted", Denied, "A Pod or Pod template exceeds the Pod Security level of the grant.")
             .fix("Change the Pod, or set `podSecurity` in the grant."),
         row("PolicyNotEnforced", Denied,
@@ -400,6 +410,7 @@ pub const AREAS: &[Area] = &[
             .fix("Add the grant from the message."),
         row("RecordNotAuthentic", Denied, "A release record has no valid signature, so it is not used.")
             .fix("Restore the record or the operator's key, or have the operator sign the record."),
+        row("TooManyPermissions", Denied, "A package that needs approval requests too many permissions to review."),
     ] },
     Area { title: "Operations of hooks", reasons: &[
         row("BadBinding", Failed,
@@ -550,6 +561,8 @@ pub const AREAS: &[Area] = &[
         row("BadLayout", Failed, "The index of an OCI layout is invalid.").fix("Build or copy the layout again."),
         row("BadRegistryAnswer", Failed, "The registry's response does not follow the OCI distribution API.")
             .fix("Check that the address is that of an OCI registry."),
+        row("BadVerification", Failed,
+            "`spec.verify` of a PackageRepository is empty, or has an unusable key or trust root."),
         row("BundleMismatch", Failed, "The manifest in a bundle has another name or version than its tag.")
             .fix("Publish the bundle under its own name and version."),
         row("BundleTooLarge", Failed, "A bundle exceeds the limit on size or layers.")
@@ -574,6 +587,9 @@ pub const AREAS: &[Area] = &[
             .fix("Check `spec.packageRepositoryName`."),
         row("SensitiveFiles", Failed, "The package contains files that usually hold credentials.")
             .fix("List them in `.helmignore`, or pass `--include-sensitive-files`."),
+        row("SignatureInvalid", Denied, "No signature of the bundle is valid for a key or identity in `spec.verify`."),
+        row("SignatureMissing", Denied, "The repository requires signatures, and the bundle has none.")
+            .fix("Sign its digest with cosign, then scan the repository again."),
         row("SizeMismatch", Failed, "A downloaded blob does not have the size that its manifest states.")
             .fix("Publish the bundle again."),
         row("TagMoved", Failed,

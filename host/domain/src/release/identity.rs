@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::adoption::PinnedAnnotation;
 use super::rendering::RenderContext;
+use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
 
@@ -45,6 +46,9 @@ pub struct ReleaseIdentity {
     /// What the release may use without a grant. Absent in a release from before the policy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exemptions: Option<Exemptions>,
+    /// The permissions that its package requested. Absent in a release of 0.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested_permissions: Option<Vec<Permission>>,
 }
 
 impl ReleaseIdentity {
@@ -62,6 +66,7 @@ impl ReleaseIdentity {
             secret_settings: BTreeSet::new(),
             render: None,
             exemptions: None,
+            requested_permissions: None,
         }
     }
 

@@ -44,6 +44,9 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     if !app.unmet().is_empty() {
         return if facts.installed { stalled("Suspended") } else { reconciling("RequirementsUnmet") };
     }
+    if let Some(unapproved) = &facts.unapproved {
+        return stalled(&unapproved.reason);
+    }
     // What failed for an earlier wish says nothing of the one that is being tried.
     let new_wish = head.is_some() && facts.reconciled != facts.generation;
     let untried = new_wish && failure.is_none() && facts.failing_hooks.is_empty();

@@ -66,6 +66,10 @@ pub struct Facts {
     pub(crate) suspended: bool,
     /// Why a suspension that is due may not begin.
     pub(crate) postponed_suspension: Option<Failure>,
+    /// Why the wanted version waits for an approval of its permissions.
+    pub(crate) unapproved: Option<Failure>,
+    /// The installed version could not be started while another one waited for approval.
+    pub(crate) cannot_resume: bool,
     pub(crate) maintained: bool,
     pub(crate) failing_hooks: BTreeMap<String, Failing>,
     /// By hook; empty until the objects are applied.
@@ -104,6 +108,7 @@ impl Facts {
             || !self.failing_hooks.is_empty()
             || !self.degraded.is_empty()
             || self.frozen.is_some()
+            || self.unapproved.is_some()
     }
 
     /// The objects are as rendered, and the first word on their health is still to come.

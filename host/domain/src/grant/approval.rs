@@ -1,0 +1,139 @@
+//! Approval of the permissions that a package requests, for grants with `asApproved`. See `docs/operating/approvals.md`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use super::difference::{added, describe, is_reviewable};
+use super::{Permission, matches_glob};
+use crate::event::Failure;
+use crate::identity::ApplicationId;
+
+#[cfg(test)]
+mod tests;
+
+/// The state and reason of an application whose permissions are not approved.
+pub const AWAITING_APPROVAL: &str = "AwaitingApproval";
+/// Added permissions that a message names.
+const DESCRIBED_MAX: usize = 10;
+
+/// The spec of an ApplicationApproval.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Approval {
+    /// The repository, or `local`.
+    pub package_repository_name: String,
+    /// The package.
+    pub package_name: String,
+    /// Patterns of the namespaces in which it may be installed.
+    pub namespaces: Vec<String>,
+    /// The most that one of its versions may request.
+    #[serde(default)]
+    pub permissions: Vec<Permission>,
+}
+
+/// The permissions that one version requests for one application.
+#[derive(Debug, Clone, Copy)]
+pub struct ApprovalRequest<'a> {
+    /// The application.
+    pub application: &'a ApplicationId,
+    /// Its repository, or `local`.
+    pub repository: &'a str,
+    /// Its package.
+    pub package: &'a str,
+    /// `permissions` of the manifest.
+    pub permissions: &'a [Permission],
+}
+
+/// How a request differs from the approval that comes closest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Changes {
+    /// The package has no approval for this namespace.
+    pub is_first: bool,
+    /// New permissions, in plain words.
+    pub added: Vec<String>,
+    /// Permissions that it no longer requests.
+    pub removed: Vec<String>,
+}
+
+impl ApprovalRequest<'_> {
+    /// The approval of exactly this request.
+    #[must_use]
+    pub fn approval(&self) -> Approval {
+        Approval {
+            package_repository_name: self.repository.to_owned(),
+            package_name: self.package.to_owned(),
+            namespaces: vec![self.application.namespace().to_owned()],
+            permissions: self.permissions.to_vec(),
+        }
+    }
+
+    /// Identifies what is approved. Long enough that a package author cannot find another request with the same ID.
+    #[must_use]
+    pub fn id(&self) -> String {
+        hex::encode(&Sha256::digest(json!(self.approval()).to_string())[..16])
+    }
+
+    /// `None` if one approval covers the request. Approvals do not add up: nobody has reviewed their combination.
+    #[must_use]
+    pub fn changes(&self, approvals: &[Approval]) -> Option<Changes> {
+        let Self { application, permissions, .. } = *self;
+        let applies = |it: &&Approval| {
+            (it.package_repository_name == self.repository && it.package_name == self.package)
+                && it.namespaces.iter().any(|pattern| matches_glob(pattern, application.namespace()))
+        };
+        let words = |new, old| Vec::from_iter(added(application, new, old).iter().map(|it| describe(application, it)));
+        let compared = approvals.iter().filter(applies).map(|it| Changes {
+            is_first: false,
+            added: words(permissions, &it.permissions),
+            removed: words(&it.permissions, permissions),
+        });
+        match compared.min_by_key(|it| (it.added.len(), it.removed.len())) {
+            Some(closest) => Some(closest).filter(|it| !it.added.is_empty()),
+            None => Some(Changes { is_first: true, added: words(permissions, &[]), removed: Vec::new() }),
+        }
+    }
+
+    /// Succeeds if the request is approved.
+    ///
+    /// # Errors
+    /// [`AWAITING_APPROVAL`], or `TooManyPermissions`.
+    pub fn check(&self, version: &str, approvals: &[Approval]) -> Result<(), Failure> {
+        if !is_reviewable(self.permissions) {
+            return Err(Failure::new("TooManyPermissions", "package.yaml requests too many permissions to review")
+                .hint("shorten `permissions`; see docs/reference/limits.md"));
+        }
+        let Some(Changes { is_first, added, .. }) = self.changes(approvals) else { return Ok(()) };
+        let (namespace, name) = (self.application.namespace(), self.application.name());
+        let what = match is_first {
+            true => format!(
+                "package {} is not approved for namespace {namespace}; version {version} requests",
+                self.package
+            ),
+            false => format!("version {version} requests more than is approved"),
+        };
+        let message = match added.is_empty() {
+            true => format!("{what} no permissions"),
+            false => format!("{what}: {}", summary(&added)),
+        };
+        Err(Failure::new(AWAITING_APPROVAL, message)
+            .hint(format!("a cluster administrator can review it with `barbless approve {namespace}/{name}`")))
+    }
+}
+
+/// The warning for a version that `asRequested` grants more than the installed one had.
+#[must_use]
+pub fn widened(application: &ApplicationId, version: &str, new: &[Permission], old: &[Permission]) -> Option<Failure> {
+    let [new, old] = [new, old].map(|it| super::needs::as_requested(it, application.is_module()));
+    let added = Vec::from_iter(added(application, &new, &old).iter().map(|it| describe(application, it)));
+    let message = || format!("asRequested grants version {version} more than before: {}", summary(&added));
+    (!added.is_empty()).then(|| Failure::new("PermissionsWidened", message()))
+}
+
+fn summary(added: &[String]) -> String {
+    let more = added.len().checked_sub(DESCRIBED_MAX).filter(|it| *it > 0).map(|count| format!("and {count} more"));
+    Vec::from_iter(added.iter().take(DESCRIBED_MAX).map(|it| format!("+ {it}")).chain(more)).join("; ")
+}

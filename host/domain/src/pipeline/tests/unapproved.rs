@@ -1,0 +1,52 @@
+//! A process that starts while an update waits for approval.
+
+use super::*;
+use crate::grant::approval::AWAITING_APPROVAL;
+
+/// Version 1.0.0 is installed, and loading 2.0.0 has just failed.
+fn restarted() -> World {
+    let mut world = World { released: Some(released("d1", false)), ..World::new() };
+    let recorded = crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
+    world.send(Event::Observed(Desired { recorded, ..desired("2.0.0") }));
+    refuse_update(&mut world);
+    world
+}
+
+fn refuse_update(world: &mut World) {
+    while !matches!(world.flying.values().next(), Some(Effect::Load { version, .. }) if version == "2.0.0") {
+        assert!(world.answer(), "the update is not loaded: {:?}", world.log);
+    }
+    world.fail(AWAITING_APPROVAL);
+}
+
+fn assert_waits_and_then_updates(mut world: World) {
+    assert!(world.flying.is_empty() && !world.log.iter().any(|it| it == "Render"), "{:?}", world.log);
+    assert_eq!(world.app.status().summary.state, AWAITING_APPROVAL);
+    world.send(Event::CatalogueChanged);
+    while world.answer() {}
+    let status = world.app.status();
+    assert_eq!((status.summary.state.as_str(), status.current_version.as_deref()), ("Ready", Some("2.0.0")));
+}
+
+#[test]
+fn the_installed_version_listens_but_applies_nothing() {
+    let mut world = restarted();
+    refuse_update(&mut world);
+    assert!(world.app.is_listening() && world.app.loaded().is_some_and(|it| it.version == "1.0.0"));
+    assert_waits_and_then_updates(world);
+}
+
+#[test]
+fn an_installed_version_that_cannot_start_does_not_block_the_update() {
+    let mut world = restarted();
+    world.fail("VersionNotFound");
+    refuse_update(&mut world);
+    assert_waits_and_then_updates(world);
+
+    let mut world = restarted();
+    while !matches!(world.flying.values().next(), Some(Effect::RunHook { .. })) {
+        assert!(world.answer());
+    }
+    world.fail("HookError");
+    assert_waits_and_then_updates(world);
+}

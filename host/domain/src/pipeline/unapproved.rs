@@ -1,0 +1,60 @@
+//! An update whose permissions are not approved. It waits at its `Load` task, and the installed version keeps running.
+//!
+//! A process that starts meanwhile has no package. It loads the installed version and starts its hooks, but applies
+//! nothing: the settings of the object are meant for the new version.
+
+use super::App;
+use super::task::{EnableAt, SwitchAt, Task};
+use crate::effect::{Cause, Effect};
+use crate::event::Failure;
+use crate::grant::approval::AWAITING_APPROVAL;
+use crate::queue::Time;
+use crate::status::Condition;
+
+impl App {
+    /// Whether the tasks at the head of the queue start the installed version, in front of the update.
+    fn is_resuming(&self) -> bool {
+        let starts =
+            |task: &Task| matches!(task, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_) | Task::Enable(_));
+        self.lifecycle.head().is_some_and(|head| !head.cancelled && starts(&head.task))
+            && self.lifecycle.iter().skip(1).any(|it| matches!(it.task, Task::Deploy { .. }))
+    }
+
+    /// Handles a failed task. False if it is still to be retried like any other.
+    pub(super) fn await_approval(&mut self, task: &Task, failure: &Failure, now: Time) -> bool {
+        if self.is_resuming() {
+            // The update may be the repair, so the installed version must not block it.
+            self.facts.cannot_resume = true;
+            self.lifecycle.remove(|_| true);
+            self.push_update(now);
+            return true;
+        }
+        let (Task::Deploy { version } | Task::Load { version }) = task else { return false };
+        self.facts.unapproved = (failure.reason == AWAITING_APPROVAL && !self.removing).then(|| failure.clone());
+        if self.facts.unapproved.is_none() {
+            return false;
+        }
+        self.facts.loaded = Condition::Unknown;
+        let is_due = !self.started && !self.facts.suspended && !self.facts.cannot_resume && self.suspension.is_none();
+        let Some(installed) = self.facts.version.clone().filter(|it| is_due && it != version) else {
+            self.lifecycle.fail(failure.clone(), now);
+            return true;
+        };
+        self.lifecycle.remove(|_| true);
+        self.push(Task::Deploy { version: installed.clone() }, now);
+        self.push(Task::Load { version: installed }, now);
+        self.push(Task::Switch(SwitchAt::Stop), now);
+        self.push(Task::Enable(EnableAt::Bindings), now);
+        self.push_update(now);
+        true
+    }
+
+    /// Checks the approval again, if the update waits behind the installed version's start: its hooks may never succeed.
+    pub(super) fn recheck_approval(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.is_resuming()
+            && self.lifecycle.head().is_some_and(|it| it.task == Task::Enable(EnableAt::Synchronization))
+        {
+            self.begin_update(Cause::RetryRequested, now, out);
+        }
+    }
+}
