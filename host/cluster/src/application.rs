@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::Cluster;
 use crate::crd::{
     Application, ApplicationSpec, ApplicationStatus, Condition, CurrentVersion, FINALIZER, GROUP, Maintenance,
-    RecentRun, Summary, UpdateMode, VERSION, crds,
+    RecentRun, Summary, UpdateMode, VERSION,
 };
 use crate::error::Error;
 use crate::event::seconds;
@@ -117,8 +117,7 @@ impl Cluster {
     /// before any write, if another product owns one of them.
     pub async fn establish_crds(&self) -> Result<(), Error> {
         let work = async {
-            self.check_crd_owners().await?;
-            for definition in crds() {
+            for definition in self.installable_crds().await? {
                 self.establish(&definition).await?;
             }
             Ok(())

@@ -1,5 +1,6 @@
 //! PackageRepositories, ApplicationPackages and ApplicationPackageVersions: read and written as JSON.
 
+use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::catalogue::usage::{Kind, Write};
 use barbless_domain::catalogue::{
     DRAFT_LABEL, EXISTS_LABEL, METADATA_LOADED, PACKAGE_LABEL, REPOSITORY_LABEL, VersionId,
@@ -107,6 +108,32 @@ impl Cluster {
         self.set_metadata(Kind::Version, name, &json!({"labels": labels})).await
     }
 
+    /// Sets the condition `Verified` of a version, with a message or the failure. `None` removes it.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn report_verification(
+        &self,
+        id: &VersionId,
+        outcome: Option<Result<&str, &Failure>>,
+    ) -> Result<(), Error> {
+        let Some(object) = self.package_version(id).await? else { return Ok(()) };
+        let target = reference(Kind::Version, object["metadata"]["name"].as_str().unwrap_or_default());
+        match outcome {
+            Some(outcome) => self.set_status(&target, &json!({"conditions": conditions(VERIFIED, outcome)})).await,
+            None => {
+                self.update_status(&target, |status| {
+                    status
+                        .get_mut("conditions")
+                        .and_then(Value::as_array_mut)
+                        .into_iter()
+                        .for_each(|all| all.retain(|it| it["type"] != VERIFIED));
+                })
+                .await
+            }
+        }
+    }
+
     /// Writes how a scan ended. `packages` is absent if the registry could not be listed; the last list stays then.
     ///
     /// # Errors
@@ -163,19 +190,28 @@ impl Cluster {
         self.merge_in(&at, MANAGER, &json!({"metadata": metadata})).await.map(drop)
     }
 
-    /// Replaces fields of a status as wholes: a merge patch would keep what a schema or a map has lost.
+    /// Replaces fields of a status as wholes: a merge patch would keep what a schema or a map has lost. Conditions of other
+    /// types stay.
     pub(crate) async fn set_status(&self, target: &ObjectRef, fields: &Value) -> Result<(), Error> {
+        self.update_status(target, |status| {
+            for (key, value) in fields.as_object().into_iter().flatten() {
+                status[key] = match key.as_str() {
+                    "conditions" => with_conditions(&status[key], value),
+                    _ => value.clone(),
+                };
+            }
+        })
+        .await
+    }
+
+    async fn update_status(&self, target: &ObjectRef, change: impl Fn(&mut Value)) -> Result<(), Error> {
         let at = Target { resource: &self.resolve(&target.gvk).await?, object: target };
         let mut races = 0;
         loop {
             let Some(mut object) = self.get_in(&at).await? else { return Ok(()) };
             let before = object["status"].clone();
             let status = &mut object["status"];
-            fields.as_object().into_iter().flatten().for_each(|(key, value)| status[key] = value.clone());
-            let old = &before["conditions"][0];
-            if let Some(new) = status.pointer_mut("/conditions/0").filter(|new| new["status"] == old["status"]) {
-                new["lastTransitionTime"] = old["lastTransitionTime"].clone();
-            }
+            change(status);
             if *status == before {
                 return Ok(());
             }
@@ -188,7 +224,23 @@ impl Cluster {
     }
 }
 
-/// The one condition that an object of the catalogue or a ModuleConfig has.
+fn with_conditions(before: &Value, given: &Value) -> Value {
+    let mut all = before.as_array().cloned().unwrap_or_default();
+    for mut new in given.as_array().cloned().unwrap_or_default() {
+        match all.iter_mut().find(|it| it["type"] == new["type"]) {
+            Some(old) => {
+                if old["status"] == new["status"] {
+                    new["lastTransitionTime"] = old["lastTransitionTime"].take();
+                }
+                *old = new;
+            }
+            None => all.push(new),
+        }
+    }
+    all.into()
+}
+
+/// A list of one condition, for an object of the catalogue or a ModuleConfig.
 pub(crate) fn conditions(kind: &str, outcome: Result<&str, &Failure>) -> Value {
     let (status, reason, message) = match outcome {
         Ok(message) => ("True", "Succeeded", message.to_owned()),

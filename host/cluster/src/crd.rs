@@ -12,11 +12,15 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+mod approval;
 mod module;
 mod settings_from;
+mod verify;
 
+pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval};
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
 pub use settings_from::{SettingsReference, SettingsReferenceKind};
+pub use verify::{Keyless, SignerIdentity, Verify};
 
 /// Group of the custom resources.
 pub const GROUP: &str = "deckhouse.io";
@@ -293,6 +297,9 @@ pub struct ApplicationStatus {
     /// The current step of an unfinished suspension, from which a restarted operator or a new leader resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspension_step: Option<String>,
+    /// The request that waits for an ApplicationApproval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_approval: Option<PendingApproval>,
     /// The most recent hook runs as of the last status change, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recent_runs: Vec<RecentRun>,
@@ -351,7 +358,7 @@ pub struct CurrentVersion {
 /// A human-readable summary of the state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Summary {
-    /// One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
     #[serde(default)]
     pub state: String,
     /// The reason for the state.
@@ -523,6 +530,9 @@ pub struct PackageRepositorySpec {
     #[serde(default = "PackageRepositorySpec::default_interval")]
     #[schemars(regex(pattern = r"^(\d+h)?(\d+m)?(\d+s)?$"))]
     pub scan_interval: String,
+    /// Requires a cosign signature for every bundle.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verify: Option<Verify>,
 }
 
 impl PackageRepositorySpec {
@@ -648,6 +658,7 @@ pub fn crds() -> Vec<Value> {
     }
     vec![
         application,
+        definition(&ApplicationApproval::crd()),
         definition(&ApplicationPackage::crd()),
         definition(&ApplicationPackageVersion::crd()),
         repository,

@@ -7,16 +7,26 @@ use crate::application::MANAGER;
 use crate::{ApiError, Cluster, Error, crds};
 
 impl Cluster {
-    /// Fails with the reason `ForeignCRD` unless each of our CRDs is absent or ours.
-    pub(crate) async fn check_crd_owners(&self) -> Result<(), Error> {
-        let mut foreign = Vec::new();
-        for target in Vec::from_iter(crds().iter().flat_map(ObjectRef::of)) {
-            if let Some(live) = self.get(&target).await?.filter(|live| !is_ours(live)) {
-                foreign.push(format!("{} (field managers {:?})", target.name, schema_managers(&live)));
+    /// The CRDs to apply. Fails with the reason `ForeignCRD` unless each of them is absent or ours.
+    pub(crate) async fn installable_crds(&self) -> Result<Vec<Value>, Error> {
+        let (mut installable, mut foreign) = (Vec::new(), Vec::new());
+        for crd in crds() {
+            let Ok(target) = ObjectRef::of(&crd) else { continue };
+            match self.get(&target).await {
+                // An RBAC role written for 0.1.0 lists the other CRDs by name.
+                Err(error) if error.code() == Some(403) && target.name == crate::approval::CRD => {
+                    tracing::warn!(error = error.chain(), "a CRD is not installed; grants with asApproved need it");
+                }
+                live => match live?.filter(|live| !is_ours(live)) {
+                    Some(live) => {
+                        foreign.push(format!("{} (field managers {:?})", target.name, schema_managers(&live)))
+                    }
+                    None => installable.push(crd),
+                },
             }
         }
         if foreign.is_empty() {
-            return Ok(());
+            return Ok(installable);
         }
         Err(Error::Api(Box::new(ApiError {
             action: "install",

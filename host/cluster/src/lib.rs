@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use barbless_domain::identity::Gvk;
 
 mod application;
+mod approval;
 mod capabilities;
 mod catalogue;
 pub mod crd;

@@ -147,6 +147,12 @@ impl HookPhase {
 }
 
 impl Record {
+    /// Decodes a Secret or ConfigMap without checking its signature. For fuzzing.
+    #[doc(hidden)]
+    pub fn decode(application: &ApplicationId, holder: &Value) -> Result<Self, String> {
+        codec::decode(application, holder)
+    }
+
     /// What it left in the cluster.
     #[must_use]
     pub fn inventory(&self) -> Vec<InventoryItem> {

@@ -12,6 +12,7 @@ use crate::identity::dns_label;
 
 pub mod metadata;
 pub mod repository;
+pub mod signature;
 pub mod usage;
 
 #[cfg(test)]
@@ -160,6 +161,7 @@ pub struct Published {
     pub draft: Option<String>,
     /// Whether the last scan found it.
     pub exists: bool,
+    has_verification: bool,
     bundle: Value,
     usage: Value,
 }
@@ -179,9 +181,16 @@ impl Published {
             id: VersionId::of(object).ok()?,
             draft,
             exists: labels[EXISTS_LABEL] != "false",
+            has_verification: items(&status["conditions"]).any(|it| it["type"] == signature::VERIFIED),
             bundle: status["bundle"].clone(),
             usage: serde_json::json!({"usedBy": status["usedBy"], "usedByCount": status["usedByCount"]}),
         })
+    }
+
+    /// Whether it has the condition [`signature::VERIFIED`], true or not.
+    #[must_use]
+    pub fn has_verification(&self) -> bool {
+        self.has_verification
     }
 
     /// The digest that a scan found at this address. One of another address says nothing: a mirror may repack.

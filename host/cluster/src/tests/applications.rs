@@ -49,6 +49,7 @@ async fn definitions_are_established_and_can_be_applied_again() {
         names,
         [
             "applications.deckhouse.io",
+            "applicationapprovals.deckhouse.io",
             "applicationpackages.deckhouse.io",
             "applicationpackageversions.deckhouse.io",
             "packagerepositories.deckhouse.io",

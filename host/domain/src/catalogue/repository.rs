@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
+use super::signature::Verification;
 use super::{Meta, SCAN_ANNOTATION, items, text};
 use crate::event::Failure;
 use crate::grant::matches_glob;
@@ -24,6 +25,8 @@ pub struct Repository {
     pub access: Result<Access, Failure>,
     /// Value of [`SCAN_ANNOTATION`].
     pub scan_request: String,
+    /// The signatures that it requires.
+    pub verification: Option<Verification>,
     interval: Duration,
     /// Patterns of the namespaces whose templates get the credentials.
     shared_with: Vec<String>,
@@ -151,6 +154,7 @@ impl Repository {
             meta: Meta::of(object),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
             access: Access::of(registry),
+            verification: Verification::of(&object["spec"]["verify"]),
             scan_request: text(&object["metadata"]["annotations"][SCAN_ANNOTATION], "").to_owned(),
             interval: interval.unwrap_or(SCAN_INTERVAL).max(SCAN_INTERVAL_MIN),
             shared_with: items(&registry["shareCredentialsWith"])

@@ -1,0 +1,70 @@
+//! Reads and creates ApplicationApprovals.
+
+use std::collections::BTreeMap;
+
+use barbless_domain::grant::approval::{Approval, ApprovalRequest};
+use barbless_domain::identity::{Gvk, ObjectRef};
+use futures::{Stream, StreamExt as _};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::application::MANAGER;
+use crate::request::Target;
+use crate::{Cluster, Error, WatchEvent, WatchSpec};
+
+/// The name of their CRD.
+pub(crate) const CRD: &str = "applicationapprovals.deckhouse.io";
+
+fn gvk() -> Gvk {
+    crate::crd::gvk("ApplicationApproval")
+}
+
+/// One that is being deleted, or cannot be read, approves nothing.
+fn approval_of(object: &Value) -> Option<Approval> {
+    Approval::deserialize(&object["spec"]).ok().filter(|_| object["metadata"]["deletionTimestamp"].is_null())
+}
+
+impl Cluster {
+    /// All approvals.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn approvals(&self) -> Result<Vec<Approval>, Error> {
+        Ok(self.list(&gvk(), None, "").await?.iter().filter_map(approval_of).collect())
+    }
+
+    /// All approvals after each change, or why the watch is interrupted.
+    pub fn watch_approvals(&self) -> impl Stream<Item = Result<Vec<Approval>, String>> + Send + use<> {
+        let mut all = BTreeMap::new();
+        let name = |object: &Value| object["metadata"]["name"].to_string();
+        self.watch(WatchSpec::all(gvk(), None)).map(move |event| {
+            match event {
+                WatchEvent::Synced(objects) => all = objects.iter().map(|it| (name(it), approval_of(it))).collect(),
+                WatchEvent::Applied(object) => drop(all.insert(name(&object), approval_of(&object))),
+                WatchEvent::Deleted(object) => drop(all.remove(&name(&object))),
+                WatchEvent::Failed { reason, message } => return Err(format!("{reason}: {message}")),
+            }
+            Ok(all.values().flatten().cloned().collect())
+        })
+    }
+
+    /// Creates the approval of a request, and returns its name.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer, or another approval has that name.
+    pub async fn approve(&self, request: &ApprovalRequest<'_>) -> Result<String, Error> {
+        let name = format!("{}.{}.{:.10}", request.application.namespace(), request.package, request.id());
+        let (target, spec) = (ObjectRef { gvk: gvk(), namespace: String::new(), name }, request.approval());
+        let object = json!({
+            "apiVersion": target.gvk.api_version(), "kind": target.gvk.kind, "metadata": {"name": target.name}, "spec": spec,
+        });
+        let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
+        if let Err(error) = self.create_in(&at, MANAGER, &object).await {
+            // An earlier attempt may have succeeded.
+            if !error.is_already_exists() || self.get_in(&at).await?.as_ref().and_then(approval_of) != Some(spec) {
+                return Err(error);
+            }
+        }
+        Ok(target.name)
+    }
+}
