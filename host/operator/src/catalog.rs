@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::repository::Repository;
+use barbless_domain::catalogue::signature::{Verification, is_unverified};
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{Published, VersionId, metadata};
 use barbless_domain::event::Failure;
@@ -23,9 +24,10 @@ use tokio::sync::{OnceCell, Semaphore, watch};
 
 use disk::{CACHE_BYTES, Cached, Disk};
 use folders::Listing;
-use image::{Image, Part};
-use memory::{Memory, Wanted};
+use image::{Image, Part, Store, digest};
+use memory::{Bundle, Memory, Wanted};
 use registry::Registry;
+use signature::Verifier;
 
 mod archive;
 pub mod controller;
@@ -38,6 +40,7 @@ pub mod push;
 mod reach;
 pub mod registry;
 pub mod scan;
+pub mod signature;
 #[cfg(test)]
 mod tests;
 
@@ -66,6 +69,7 @@ struct Inner {
 struct Remote {
     repository: Repository,
     registry: OnceCell<Registry>,
+    verifier: Option<Result<Arc<Verifier>, Failure>>,
     downloads: Semaphore,
 }
 
@@ -73,6 +77,26 @@ impl Remote {
     async fn registry(&self) -> Result<&Registry, Failure> {
         let access = self.repository.access.clone()?;
         self.registry.get_or_try_init(|| blocking(move || Registry::new(access))).await
+    }
+
+    /// Who signed one of these digests: those of an index and of the manifest in it. `None` if nobody has to.
+    async fn verify(&self, store: &impl Store, package: &str, digests: [&str; 2]) -> Result<Option<String>, Failure> {
+        let Some(verifier) = self.verifier.clone().transpose()? else { return Ok(None) };
+        let [root, manifest] = digests;
+        match Arc::clone(&verifier).verify(store, package, root).boxed().await {
+            Err(failure) if root != manifest => {
+                verifier.verify(store, package, manifest).boxed().await.map_err(|_| failure)
+            }
+            signer => signer,
+        }
+        .map(Some)
+    }
+
+    /// Reads a bundle, and verifies it before it is unpacked. Also returns the digest of `root`.
+    async fn read(&self, store: &impl Store, package: &str, root: Part<'_>) -> Result<(Bundle, String), Failure> {
+        let (image, root) = Image::read(store, package, root).await?;
+        let signer = self.verify(store, package, [&root, &digest(&image.manifest)]).await?;
+        Ok(((image.unpack().await?, signer), root))
     }
 }
 
@@ -98,6 +122,7 @@ impl Catalogue {
             catalogue: self.clone(),
             repository: repository.map(str::to_owned),
             package: package.to_owned(),
+            last_fetch: Mutex::default(),
         })
     }
 
@@ -118,22 +143,33 @@ impl Catalogue {
     /// # Errors
     /// If there is no such version, it cannot be had, or it is no bundle. Failures that pass have `retry_after_ms`.
     pub async fn fetch(&self, id: &VersionId) -> Result<PackageSource, Failure> {
-        let fetch =
-            if id.repository() == LOCAL { self.read(id.clone()).boxed() } else { self.download(id.clone()).boxed() };
+        Ok(self.fetch_bundle(id, &mut None).await?.0)
+    }
+
+    /// Sets `required` to the signatures that it checks for.
+    async fn fetch_bundle(&self, id: &VersionId, required: &mut Option<Verification>) -> Result<Bundle, Failure> {
+        let fetch = if id.repository() == LOCAL {
+            self.read(id.clone()).boxed()
+        } else {
+            self.download(id.clone(), required).boxed()
+        };
         fetch.await.map_err(|failure| about(id, failure))
     }
 
-    async fn read(&self, id: VersionId) -> Result<PackageSource, Failure> {
+    async fn read(&self, id: VersionId) -> Result<Bundle, Failure> {
         let (inner, sought) = (Arc::clone(&self.0), id.clone());
         let find = move || {
             Listing::of(&inner.folders, Some(sought.package())).find(&sought).map(|place| (place.stamp(), place))
         };
         let (stamp, place) = blocking(find).await?;
-        let wanted = Wanted { id: id.clone(), origin: String::new(), digest: Some(stamp.clone()) };
-        self.0.memory.get(wanted, Box::pin(async move { Ok((confirmed(id, place.read().await?).await?, stamp)) })).await
+        let wanted = Wanted { id: id.clone(), origin: String::new(), digest: Some(stamp.clone()), verification: None };
+        self.0
+            .memory
+            .get(wanted, Box::pin(async move { Ok(((confirmed(id, place.read().await?).await?, None), stamp)) }))
+            .await
     }
 
-    async fn download(&self, id: VersionId) -> Result<PackageSource, Failure> {
+    async fn download(&self, id: VersionId, required: &mut Option<Verification>) -> Result<Bundle, Failure> {
         let Inner { cluster, disk, memory, .. } = &*self.0;
         let object =
             cluster.catalogue_object(Kind::Repository, id.repository()).await.map_err(|error| api_failure(&error))?;
@@ -146,17 +182,19 @@ impl Catalogue {
         let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
         let pin = published.and_then(|it| Some(Published::of(&it)?.pin(&address)?.to_owned()));
         let origin = format!("{} {}", remote.repository.meta.uid, remote.repository.generation);
-        let (wanted, disk) = (Wanted { id: id.clone(), origin, digest: pin.clone() }, disk.clone());
+        required.clone_from(&remote.repository.verification);
+        let wanted = Wanted { id: id.clone(), origin, digest: pin.clone(), verification: required.clone() };
+        let disk = disk.clone();
         let fetch = async move {
             let _turn = remote.downloads.acquire().await;
             let (store, tag) = (remote.registry().await?, id.tag());
             let root = pin.as_deref().map_or(Part::Tag(&tag), Part::Manifest);
             let scope = format!("{} {address}", id.repository());
-            let (image, digest) = match &disk {
-                Some(disk) => Image::read(&Cached { disk, scope, store }, id.package(), root).await?,
-                None => Image::read(store, id.package(), root).await?,
+            let ((source, signer), digest) = match &disk {
+                Some(disk) => remote.read(&Cached { disk, scope, store }, id.package(), root).await?,
+                None => remote.read(store, id.package(), root).await?,
             };
-            Ok((confirmed(id, image.unpack().await?).await?, digest))
+            Ok(((confirmed(id, source).await?, signer), digest))
         };
         memory.get(wanted, Box::pin(fetch)).await
     }
@@ -170,7 +208,9 @@ impl Catalogue {
         }) {
             return Arc::clone(known);
         }
-        let remote = Arc::new(Remote { repository, registry: OnceCell::new(), downloads: Semaphore::new(DOWNLOADS) });
+        let verifier = repository.verification.as_ref().map(|it| Verifier::new(it).map(Arc::new));
+        let downloads = Semaphore::new(DOWNLOADS);
+        let remote = Arc::new(Remote { repository, registry: OnceCell::new(), verifier, downloads });
         // A typing error in the spec must not take the addresses of their images from running applications.
         if remote.repository.access.is_ok() {
             remotes.insert(remote.repository.meta.name.clone(), Arc::clone(&remote));
@@ -189,18 +229,47 @@ struct OfPackage {
     catalogue: Catalogue,
     repository: Option<String>,
     package: String,
+    last_fetch: Mutex<LastFetch>,
+}
+
+#[derive(Default)]
+struct LastFetch {
+    /// What the last bundle that was handed out was checked against.
+    passed: Option<Option<Verification>>,
+    outcome: Option<Result<String, Failure>>,
+}
+
+impl OfPackage {
+    fn remote(&self) -> Option<Arc<Remote>> {
+        locked(&self.catalogue.0.remotes).get(self.repository.as_ref()?).cloned()
+    }
 }
 
 impl Bundles for OfPackage {
     fn fetch<'a>(&'a self, version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
         Box::pin(async move {
-            self.catalogue.fetch(&VersionId::new(self.repository.as_deref(), &self.package, version)?).await
+            let (id, mut required) = (VersionId::new(self.repository.as_deref(), &self.package, version)?, None);
+            let fetched = self.catalogue.fetch_bundle(&id, &mut required).await;
+            let mut last = locked(&self.last_fetch);
+            match &fetched {
+                Ok((_, signer)) => *last = LastFetch { passed: Some(required), outcome: signer.clone().map(Ok) },
+                Err(failure) => last.outcome = is_unverified(failure).then(|| Err(failure.clone())),
+            }
+            Ok(fetched?.0)
         })
     }
 
     fn registry(&self, namespace: &str) -> Option<Value> {
-        let remote = Arc::clone(locked(&self.catalogue.0.remotes).get(self.repository.as_ref()?)?);
-        remote.repository.for_templates(namespace)
+        self.remote()?.repository.for_templates(namespace)
+    }
+
+    fn verification(&self) -> Option<Result<String, Failure>> {
+        locked(&self.last_fetch).outcome.clone()
+    }
+
+    fn is_verification_outdated(&self) -> bool {
+        let (Some(remote), last) = (self.remote(), locked(&self.last_fetch)) else { return false };
+        last.passed.as_ref().is_some_and(|passed| *passed != remote.repository.verification)
     }
 }
 

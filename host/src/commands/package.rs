@@ -14,7 +14,7 @@ use barbless_operator::catalog::image::{DOCUMENT_BYTES, Image, Part, digest};
 use barbless_operator::catalog::layout::{Layout, read_file, unwritable};
 use barbless_operator::catalog::push::{self, Bundle};
 use barbless_operator::catalog::registry::{NOT_FOUND, Registry};
-use barbless_operator::catalog::scan;
+use barbless_operator::catalog::{scan, signature};
 use barbless_template::{Files, Input, check_values};
 
 use crate::cli::package::{Command, Login, Pull, Push};
@@ -33,7 +33,7 @@ pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
             {
                 return Err(usage("the output is inside the package").hint("write to target/, or beside the package"));
             }
-            Layout(args.output.clone()).add(&bundle.id, &bundle.image)?;
+            Layout(args.output.clone()).add(&bundle.id, &bundle.image, &[])?;
             tell("", &bundle)
         }
         Command::Push(args) => Box::pin(publish(args)).await,
@@ -70,7 +70,8 @@ async fn publish(args: &Push) -> Result<(), Report> {
     // A channel ends at the highest version of each package.
     bundles.sort();
     for (id, digest) in bundles {
-        send(checked(Image::read(&layout, "", Part::Manifest(&digest)).await?.0, Some(&id)).await?).await?;
+        let bundle = checked(Image::read(&layout, "", Part::Manifest(&digest)).await?.0, Some(&id)).await?;
+        send(Bundle { signatures: layout.signatures(&digest).await?, ..bundle }).await?;
     }
     Ok(())
 }
@@ -88,10 +89,20 @@ async fn pull(args: &Pull) -> Result<(), Report> {
         true => scan::channel(&registry, package, tag).await?,
         false => VersionId::new(None, package, &tag.replace('_', "+"))?,
     };
-    let (image, _) = Image::read(&registry, package, pin.map_or(Part::Tag(&id.tag()), Part::Manifest)).await?;
+    let (image, root) = Image::read(&registry, package, pin.map_or(Part::Tag(&id.tag()), Part::Manifest)).await?;
     let bundle = checked(image, Some(&id)).await?;
     if !args.unpack {
-        Layout(args.output.clone()).add(&id, &bundle.image)?;
+        let subject = digest(&bundle.image.manifest);
+        let found = Box::pin(signature::find(&registry, package, &subject)).await;
+        if let Some(problem) = found.problem {
+            tracing::warn!("signatures may be missing from the layout: {}", problem.message);
+        }
+        if root != subject && found.signatures.is_empty() {
+            tracing::warn!(
+                "only one manifest of the index is copied, without signatures of the index; sign with --recursive"
+            );
+        }
+        Layout(args.output.clone()).add(&id, &bundle.image, &found.signatures)?;
     } else if fs::read_dir(&args.output).is_ok_and(|mut entries| entries.next().is_some()) {
         // A link in it could lead a file elsewhere.
         return Err(usage("the folder is not empty")
@@ -146,6 +157,7 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
         id: VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?,
         image,
         files,
+        signatures: Vec::new(),
     })
 }
 

@@ -1,6 +1,7 @@
 //! From `barbless package push` to an installed application, with a real registry.
 
 mod registry;
+mod signatures;
 
 use std::sync::Arc;
 

@@ -84,7 +84,12 @@ impl<S: Store> Cached<'_, S> {
 
 impl<S: Store> Store for Cached<'_, S> {
     async fn read(&self, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
-        let Part::Tag(tag) = part else {
+        let tag = match part {
+            Part::Tag(tag) => Some(tag.to_owned()),
+            Part::Referrers(digest) => Some(format!("referrers of {digest}")),
+            Part::Manifest(_) | Part::Blob(..) => None,
+        };
+        let Some(tag) = &tag else {
             if let Some(bytes) = self.get(path, part).await {
                 return Ok(bytes);
             }
@@ -99,7 +104,7 @@ impl<S: Store> Store for Cached<'_, S> {
                 self.put(path, &digest, bytes).await
             }
             Err(failure) => {
-                let digest = self.get(path, part).await.unwrap_or_default();
+                let digest = self.get(path, Part::Tag(tag)).await.unwrap_or_default();
                 self.get(path, Part::Manifest(&String::from_utf8_lossy(&digest))).await.ok_or(failure)
             }
         }

@@ -34,13 +34,15 @@ pub enum Part<'a> {
     Manifest(&'a str),
     /// The blob of a digest, which is said to have this size.
     Blob(&'a str, u64),
+    /// The index of the manifests that refer to a digest.
+    Referrers(&'a str),
 }
 
 impl Part<'_> {
     /// The tag or digest, and the most bytes that may be read.
     pub(super) fn name_and_bound(&self) -> (&str, u64) {
         match *self {
-            Self::Tag(name) | Self::Manifest(name) => (name, DOCUMENT_BYTES),
+            Self::Tag(name) | Self::Manifest(name) | Self::Referrers(name) => (name, DOCUMENT_BYTES),
             Self::Blob(digest, size) => (digest, size),
         }
     }
@@ -95,11 +97,8 @@ impl Image {
         })
     }
 
-    /// Reads the image of a tag or a digest. Also gives the digest of what was asked for, which may be an index.
-    pub async fn read(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Self, String), Failure> {
-        let parse = |bytes: &[u8]| {
-            serde_json::from_slice(bytes).map_err(|_| bad("its manifest is neither an OCI image manifest nor an index"))
-        };
+    /// Only the manifest and the digest of [`Self::read`].
+    pub(super) async fn manifest(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Vec<u8>, String), Failure> {
         let mut manifest = verified(store, path, root).await?;
         let root = digest(&manifest);
         if let OciManifest::ImageIndex(index) = parse(&manifest)? {
@@ -109,6 +108,12 @@ impl Image {
                 .ok_or_else(|| bad("its index has no entry for linux/amd64 or for any platform"))?;
             manifest = verified(store, path, Part::Manifest(&entry)).await?;
         }
+        Ok((manifest, root))
+    }
+
+    /// Reads the image of a tag or a digest. Also gives the digest of what was asked for, which may be an index.
+    pub async fn read(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Self, String), Failure> {
+        let (manifest, root) = Self::manifest(store, path, root).await?;
         let OciManifest::Image(parsed) = parse(&manifest)? else {
             return Err(bad("its index points to another index"));
         };
@@ -135,7 +140,11 @@ impl Image {
     }
 }
 
-async fn verified(store: &impl Store, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
+fn parse(manifest: &[u8]) -> Result<OciManifest, Failure> {
+    serde_json::from_slice(manifest).map_err(|_| bad("its manifest is neither an OCI image manifest nor an index"))
+}
+
+pub(super) async fn verified(store: &impl Store, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
     if let Part::Manifest(digest) | Part::Blob(digest, _) = part {
         hex_of(digest)?;
     }

@@ -14,10 +14,13 @@ use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_REF_NAME as REF_NAME;
 use serde_json::{Value, json};
 
 use super::image::{DOCUMENT_BYTES, Image, Part, Store, descriptor, digest, hex_of};
+use super::signature::Signature;
 
 const MARKER: &str = "oci-layout";
 const INDEX: &str = "index.json";
 const BLOBS: &str = "blobs/sha256";
+/// Annotation of an entry that is a signature: the digest of its bundle.
+const SIGNATURE_OF: &str = "dev.barbless.signature.subject";
 
 /// The folder of a layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,16 +42,33 @@ impl Layout {
         Ok(self.entries()?.iter().filter_map(bundle).collect())
     }
 
+    /// The signatures of the bundle with this digest.
+    pub async fn signatures(&self, subject: &str) -> Result<Vec<Signature>, Failure> {
+        let mut signatures = Vec::new();
+        for entry in self.entries()?.iter().filter(|it| it["annotations"][SIGNATURE_OF] == subject) {
+            let part = Part::Manifest(entry["digest"].as_str().unwrap_or_default());
+            signatures.extend(Signature::read(self, "", part).await?);
+        }
+        Ok(signatures)
+    }
+
     /// Adds a bundle, or replaces the one of its name. The index comes last, so a reader never meets half of it.
-    pub fn add(&self, id: &VersionId, image: &Image) -> Result<(), Failure> {
+    pub fn add(&self, id: &VersionId, image: &Image, signatures: &[Signature]) -> Result<(), Failure> {
         let failed = |error| unwritable(&self.0, &error);
         fs::create_dir_all(self.0.join(BLOBS)).map_err(failed)?;
         // Builds that run side by side would lose each other's entries.
         let lock = fs::File::open(&self.0).map_err(failed)?;
         lock.lock().map_err(failed)?;
         let mut entries = if self.0.join(INDEX).exists() { self.entries()? } else { Vec::new() };
-        for bytes in image.blobs.iter().chain([&image.manifest]) {
+        let images = signatures.iter().map(|it| &it.image).chain([image]);
+        for bytes in images.flat_map(|it| it.blobs.iter().chain([&it.manifest])) {
             replace(&self.0.join(BLOBS), hex_of(&digest(bytes))?, bytes).map_err(failed)?;
+        }
+        for signature in signatures {
+            let mut entry = descriptor(&signature.image.media_type, &signature.image.manifest);
+            entry["annotations"] = json!({SIGNATURE_OF: digest(&image.manifest)});
+            entries.retain(|it| *it != entry);
+            entries.push(entry);
         }
         let name = format!("{}:{}", id.package(), id.tag());
         let mut entry = descriptor(&image.media_type, &image.manifest);

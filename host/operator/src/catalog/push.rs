@@ -13,6 +13,7 @@ use oci_client::{Client, Reference, RegistryOperation};
 use super::image::{Image, Part, Store as _, digest};
 use super::registry::{Registry, SILENCE};
 use super::scan::or_none;
+use super::signature::{Signature, transfer};
 
 /// The file of a release image that names its version.
 pub(super) const VERSION_FILE: &str = "version.json";
@@ -27,11 +28,12 @@ pub struct Bundle {
     pub id: VersionId,
     pub image: Image,
     pub files: PackageSource,
+    pub signatures: Vec<Signature>,
 }
 
-/// Pushes the bundle first and what points to it last, so that a scan meanwhile finds nothing that is not there.
+/// Pushes signatures and bundle first and what points to it last, so that a scan meanwhile finds nothing that is not there.
 pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], force: bool) -> Result<(), Failure> {
-    let Bundle { id, image, files } = bundle;
+    let Bundle { id, image, files, signatures } = bundle;
     let (package, tag) = (id.package(), id.tag());
     if !force {
         let there = or_none(registry.read(package, Part::Tag(&tag)).await)?;
@@ -51,7 +53,12 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
         release = release.with(path, &barbless_yaml::decode_lossy(bytes));
     }
     let (release, marker, releases) = (Image::of(&release)?, Image::of(&PackageSource::new())?, release_path(package));
-    let mut images = vec![(package, tag.as_str(), image), (&releases, &tag, &release)];
+    let subject = digest(&image.manifest);
+    let signatures = transfer::uploads(registry, package, &subject, signatures).await?;
+    // Some registries accept a signature only after its subject.
+    let mut images = Vec::from_iter((!signatures.is_empty()).then_some((package, subject.as_str(), image)));
+    images.extend(signatures.iter().map(|(name, image)| (package, name.as_str(), image)));
+    images.extend([(package, tag.as_str(), image), (&releases, &tag, &release)]);
     images.extend(channels.iter().map(|channel| (releases.as_str(), channel.as_str(), &release)));
     images.push(("", package, &marker));
     upload(registry, &images).await.map_err(|error| {
@@ -75,7 +82,8 @@ async fn upload(registry: &Registry, images: &[(&str, &str, &Image)]) -> Result<
     let auth =
         access.credentials.clone().map_or(RegistryAuth::Anonymous, |it| RegistryAuth::Basic(it.user, it.password));
     for &(path, tag, image) in images {
-        let reference = Reference::with_tag(access.host.clone(), registry.repository(path), tag.to_owned());
+        let named = if tag.contains(':') { Reference::with_digest } else { Reference::with_tag };
+        let reference = named(access.host.clone(), registry.repository(path), tag.to_owned());
         client.auth(&reference, &auth, RegistryOperation::Push).await?;
         for blob in &image.blobs {
             let digest = digest(blob);

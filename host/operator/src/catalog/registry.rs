@@ -215,7 +215,11 @@ impl Registry {
 impl Store for Registry {
     async fn read(&self, path: &str, part: Part<'_>) -> Result<Vec<u8>, Failure> {
         let (name, most) = part.name_and_bound();
-        let kind = if matches!(part, Part::Blob(..)) { "blobs" } else { "manifests" };
+        let kind = match part {
+            Part::Tag(_) | Part::Manifest(_) => "manifests",
+            Part::Blob(..) => "blobs",
+            Part::Referrers(_) => "referrers",
+        };
         Ok(self.get(path, &self.url(path, &format!("{kind}/{name}")), most).await?.0)
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::metadata::{self, CHANGELOG};
+use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Published, VersionId};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::dns_label;
@@ -96,7 +97,7 @@ impl Scanner {
             ids.sort();
             // The newest first: somebody may be waiting for it.
             while let Some(id) = ids.pop() {
-                let outcome = self.version(registry, &id, unseen.remove(&id)).boxed().await;
+                let outcome = self.version(remote, &id, unseen.remove(&id)).boxed().await;
                 problems.note(outcome.map_err(|failure| about(&id, failure)));
             }
             let mut package = json!({"name": name, "type": "Application"});
@@ -111,7 +112,9 @@ impl Scanner {
         Ok(packages)
     }
 
-    async fn version(&self, registry: &Registry, id: &VersionId, known: Option<Published>) -> Result<(), Failure> {
+    async fn version(&self, remote: &Remote, id: &VersionId, known: Option<Published>) -> Result<(), Failure> {
+        let registry = remote.registry().await?;
+        let had_verification = known.as_ref().is_some_and(Published::has_verification);
         let (address, tag) = (registry.access.address(), id.tag());
         let known = match known.filter(|it| it.draft.is_none()) {
             Some(known) => Some(known),
@@ -128,6 +131,14 @@ impl Scanner {
             && let Some(pin) = known.pin(&address)
         {
             self.mark(&known, true).await?;
+            let verified = async {
+                if remote.verifier.is_none() {
+                    return Ok(None);
+                }
+                let (manifest, _) = Image::manifest(registry, id.package(), Part::Manifest(pin)).await?;
+                remote.verify(registry, id.package(), [pin, &digest(&manifest)]).await
+            };
+            self.report_verification(id, verified.boxed().await, had_verification).await?;
             if digest(&registry.read(id.package(), Part::Tag(&tag)).await?) == pin {
                 return Ok(());
             }
@@ -139,16 +150,36 @@ impl Scanner {
                 Failure::new("TagMoved", format!("its tag has moved; {pin} is still what is installed")).hint(hint)
             );
         }
+        let read = remote.read(registry, id.package(), Part::Tag(&tag)).boxed().await;
+        let verified = read.as_ref().map(|((_, signer), _)| signer.clone()).map_err(Failure::clone);
         let status = async {
-            let (image, digest) = Image::read(registry, id.package(), Part::Tag(&tag)).await?;
-            let source = image.unpack().await?;
-            let notes = match source.get(CHANGELOG) {
-                Some(_) => source.clone(),
-                None => release(registry, id.package(), &tag).await.unwrap_or_default(),
+            let ((source, signer), digest) = read?;
+            // A release image is not signed.
+            let notes = match source.get(CHANGELOG).is_some() || signer.is_some() {
+                true => source.clone(),
+                false => release(registry, id.package(), &tag).await.unwrap_or_default(),
             };
             describe(id.clone(), source, notes, json!({"repository": address, "digest": digest})).await
         };
-        self.publish(id, status.boxed().await).await
+        let published = self.publish(id, status.boxed().await).await;
+        self.report_verification(id, verified, had_verification).await.and(published)
+    }
+
+    /// Writes the condition `Verified`, unless the outcome is an unrelated failure. Returns any failure.
+    async fn report_verification(
+        &self,
+        id: &VersionId,
+        verified: Result<Option<String>, Failure>,
+        had_condition: bool,
+    ) -> Result<(), Failure> {
+        let outcome = match &verified {
+            Ok(Some(signer)) => Some(Ok(signer.as_str())),
+            Ok(None) if had_condition => None,
+            Err(failure) if is_unverified(failure) => Some(Err(failure)),
+            _ => return verified.map(drop),
+        };
+        self.cluster.report_verification(id, outcome).boxed().await.map_err(|error| api_failure(&error))?;
+        verified.map(drop)
     }
 
     /// Publishes the versions of the folders, except those that `done` has with the same stamp.

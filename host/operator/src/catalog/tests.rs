@@ -30,10 +30,12 @@ async fn folders_and_layouts_are_the_repository_local() {
         write(&at(path), name, version);
     }
     for name in ["d", "impostor"] {
-        Layout(at("many/layout")).add(&id(name, "1.0.0"), &Image::of(&source("d", "1.0.0")).unwrap()).unwrap();
+        Layout(at("many/layout")).add(&id(name, "1.0.0"), &Image::of(&source("d", "1.0.0")).unwrap(), &[]).unwrap();
     }
     for package in ["one", "many/b"] {
-        Layout(at(package)).add(&id("claimed", "1.0.0"), &Image::of(&source("claimed", "1.0.0")).unwrap()).unwrap();
+        Layout(at(package))
+            .add(&id("claimed", "1.0.0"), &Image::of(&source("claimed", "1.0.0")).unwrap(), &[])
+            .unwrap();
     }
     let cluster = Cluster::new(barbless_engine::setup::client_by(axum::Router::new(), "default"));
     let catalogue = Catalogue::new(cluster, vec![at("one"), at("many")], None);
@@ -57,7 +59,7 @@ async fn folders_and_layouts_are_the_repository_local() {
 #[tokio::test]
 async fn five_hundred_applications_share_one_fetch_and_one_copy_beside_a_fetch_that_hangs() {
     let (memory, fetches) = (Memory::default(), Arc::new(AtomicUsize::new(0)));
-    let wanted = |name| Wanted { id: id(name, "1.0.0"), origin: String::new(), digest: None };
+    let wanted = |name| Wanted { id: id(name, "1.0.0"), origin: String::new(), digest: None, verification: None };
     let mut hung = memory.get(wanted("hung"), std::future::pending().boxed()).boxed();
     assert!((&mut hung).now_or_never().is_none());
     memory.get(wanted("a"), async { Err(Failure::new("Down", "")) }.boxed()).await.unwrap_err();
@@ -65,13 +67,14 @@ async fn five_hundred_applications_share_one_fetch_and_one_copy_beside_a_fetch_t
         let fetches = Arc::clone(&fetches);
         memory.get(
             wanted("a"),
-            async move { Ok((source("a", "1.0.0"), fetches.fetch_add(1, Ordering::SeqCst).to_string())) }.boxed(),
+            async move { Ok(((source("a", "1.0.0"), None), fetches.fetch_add(1, Ordering::SeqCst).to_string())) }
+                .boxed(),
         )
     };
     let all = futures::future::try_join_all((0..500).map(|_| get())).await.unwrap();
     let late = get().await.unwrap();
     assert_eq!(fetches.load(Ordering::SeqCst), 1);
-    assert!(all.iter().all(|it| std::ptr::eq(it.get("package.yaml").unwrap(), late.get("package.yaml").unwrap())));
+    assert!(all.iter().all(|it| std::ptr::eq(it.0.get("package.yaml").unwrap(), late.0.get("package.yaml").unwrap())));
 }
 
 #[tokio::test]
@@ -80,7 +83,7 @@ async fn the_disk_cache_is_verified_bounded_and_apart_by_repository() {
     let (up, down) = (Layout(root.path().join("up")), Layout(root.path().join("down")));
     let disk = Disk { folder: root.path().join("cache"), bytes_max: 4 * 4096 };
     let image = Image::of(&source("a", "1.0.0")).unwrap();
-    up.add(&id("a", "1.0.0"), &image).unwrap();
+    up.add(&id("a", "1.0.0"), &image, &[]).unwrap();
     let reads = async |store, scope: &str| {
         let cached = Cached { disk: &disk, scope: scope.to_owned(), store };
         Image::read(&cached, "a", Part::Manifest(&image::digest(&image.manifest))).await.is_ok()

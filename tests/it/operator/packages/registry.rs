@@ -84,6 +84,21 @@ impl Registry {
         if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
     }
 
+    /// Runs cosign in the folder of the registry, with a password for its keys. `None` where it is not installed.
+    pub(super) async fn cosign(&self, line: &str) -> Option<()> {
+        let mut command = tokio::process::Command::new("cosign");
+        command.args(line.replace("ROOT", &format!("{}/packages", self.host)).split_whitespace());
+        command.current_dir(self.path("")).env("DOCKER_CONFIG", self.path("")).env("NO_PROXY", "127.0.0.1");
+        command.env("COSIGN_PASSWORD", "test").env("SSL_CERT_FILE", self.path("ca.pem"));
+        let Ok(output) = command.stdin(Stdio::null()).output().await else {
+            assert!(std::env::var_os("CI").is_none(), "CI needs cosign");
+            std::io::Write::write_all(&mut std::io::stderr(), b"no cosign: a test is left out\n").unwrap();
+            return None;
+        };
+        assert!(output.status.success(), "cosign {line}: {}", String::from_utf8_lossy(&output.stderr));
+        Some(())
+    }
+
     /// Writes a package into the folder `source`, over the one before.
     pub(super) fn write(&self, source: &PackageSource) {
         for (path, bytes) in source.iter() {

@@ -1,0 +1,114 @@
+//! Signatures made by real cosign. cosign 3 writes the format of cosign 2 with `--new-bundle-format=false`.
+
+use super::*;
+
+const FORMATS: [&str; 2] = ["--new-bundle-format=false", "--new-bundle-format=true"];
+
+impl Registry {
+    /// Returns the public key.
+    async fn generate_key(&self, name: &str) -> Option<String> {
+        self.cosign(&format!("generate-key-pair --output-key-prefix {name}")).await?;
+        Some(std::fs::read_to_string(self.path(&format!("{name}.pub"))).unwrap())
+    }
+
+    async fn sign(&self, key: &str, format: &str, image: &str) {
+        let offline = "--use-signing-config=false --tlog-upload=false";
+        self.cosign(&format!("sign --yes --key {key}.key {offline} {format} {image}")).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn signatures_cross_an_air_gap_and_join_those_of_the_destination() {
+    let Some(registry) = Registry::start().await else { return };
+    let (Some(_), Some(_)) = (registry.generate_key("vendor").await, registry.generate_key("ours").await) else {
+        return;
+    };
+    registry.cosign("trusted-root create --out root.json").await;
+    let run = async |line: &str| registry.command(&format!("{line} --ca-file ca.pem")).await.unwrap();
+    registry.push(&plain("shop", "1.0.0", ""), "").await;
+    run("push source ROOT-inside").await;
+    for format in FORMATS {
+        registry.sign("vendor", format, "ROOT/shop:v1.0.0").await;
+        registry.sign("ours", format, "ROOT-inside/shop:v1.0.0").await;
+    }
+    for _ in 0..2 {
+        run("pull ROOT/shop:v1.0.0 -o transfer").await;
+        run("push transfer ROOT-inside").await;
+    }
+    let index: Value = serde_json::from_slice(&std::fs::read(registry.path("transfer/index.json")).unwrap()).unwrap();
+    assert_eq!(index["manifests"].as_array().unwrap().len(), 3, "the bundle and one signature of each format");
+    for key in ["vendor", "ours"] {
+        for format in [FORMATS[0], "--trusted-root root.json"] {
+            registry
+                .cosign(&format!("verify --key {key}.pub --insecure-ignore-tlog {format} ROOT-inside/shop:v1.0.0"))
+                .await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_signed() {
+    let Some(mut registry) = Registry::start().await else { return };
+    let (Some(ours), Some(theirs)) = (registry.generate_key("ours").await, registry.generate_key("theirs").await)
+    else {
+        return;
+    };
+    let stage = Stage::new().await;
+    let (name, all) = (&format!("s-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    for major in 1..=4 {
+        registry.push(&shop(name, &format!("{major}.0.0"), &major.to_string()), "").await;
+    }
+    for (major, key, format) in [(1, "ours", FORMATS[0]), (2, "ours", FORMATS[1]), (3, "theirs", FORMATS[1])] {
+        registry.sign(key, format, &format!("ROOT/{name}:v{major}.0.0")).await;
+    }
+    let scanned = async |major: u32, outcome: &str| {
+        let version = format!("{name}-{name}-v{major}.0.0");
+        until(&stage, Kind::Version, &version, |it| condition(it, "Verified") == outcome).await
+    };
+    let verify = async |verify: Value| {
+        stage.request("PATCH", &format!("{all}/{name}"), &json!({"spec": {"verify": verify}})).await.unwrap();
+    };
+    let shows = async |outcome: &str| stage.until("a", outcome, |it| condition(it, "Verified") == outcome).await;
+    let _scanner = scanner(&stage).await;
+    let spec = json!({"registry": registry.spec(), "verify": {"publicKeys": [ours]}});
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
+    stage.request("POST", &all, &repository).await.unwrap();
+    scanned(1, "True/Succeeded").await;
+    scanned(2, "True/Succeeded").await;
+    for (major, outcome) in [(3, "False/SignatureInvalid"), (4, "False/SignatureMissing")] {
+        assert_eq!(scanned(major, outcome).await["status"]["packageMetadata"], Value::Null, "it was not unpacked");
+    }
+
+    std::fs::create_dir(stage.path("data")).unwrap();
+    let operator = stage.operator(&[&format!("--data-dir={}", stage.path("data").display())]).await;
+    let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
+    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    stage.ready("a").await;
+    for (version, outcome) in [("v4.0.0", "False/SignatureMissing"), ("v3.0.0", "False/SignatureInvalid")] {
+        stage.change("a", json!({"packageVersion": version})).await;
+        shows(outcome).await;
+        assert_eq!(stage.config_map("a-config").await["data"]["word"], "1");
+    }
+    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    stage.shows("a", "word", json!("2")).await;
+    assert_eq!(condition(&stage.ready("a").await, "Verified"), "True/Succeeded");
+
+    // Removing a key revokes what is cached and running, and deletes nothing.
+    verify(json!({"publicKeys": [theirs]})).await;
+    shows("False/SignatureInvalid").await;
+    scanned(2, "False/SignatureInvalid").await;
+    assert_eq!(stage.config_map("a-config").await["data"]["word"], "2");
+    verify(Value::Null).await;
+    shows("").await;
+    scanned(2, "").await;
+    verify(json!({"publicKeys": [theirs, ours]})).await;
+    shows("True/Succeeded").await;
+
+    registry.process.kill().await.unwrap();
+    let restarted = Catalogue::new(stage.cluster.clone(), Vec::new(), Some(stage.path("data/bundles")));
+    assert_eq!(restarted.bundles(Some(name), name).fetch("2.0.0").await, Ok(shop(name, "2.0.0", "2")));
+    stage.delete("a").await;
+    operator.stop().await;
+    stage.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+    until(&stage, Kind::Repository, name, Value::is_null).await;
+}
