@@ -48,7 +48,12 @@ async fn an_edited_record_stops_upgrades_and_neither_runs_hooks_nor_deletes_fore
     stage.fails_with("web", "RecordNotAuthentic").await;
     assert_eq!(stage.config_map("web-config").await["data"]["word"], "hello");
 
-    stage.delete("web").await;
+    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
+    assert!(stage.stalled("web", "DeletionFailed").await.starts_with("RecordNotAuthentic"));
+    assert!(stage.config_map("web-config").await.is_object(), "a delete hook may be a backup");
+    let skip = barbless_domain::request::SKIP_DELETE_HOOKS;
+    stage.cluster.annotate_application(&stage.id("web"), skip, Some("true")).await.unwrap();
+    stage.until("web", "gone", Value::is_null).await;
     for (name, exists) in [("web-config", false), ("edited", false), ("theirs", true)] {
         assert_eq!(stage.config_map(name).await.is_object(), exists, "{name}");
     }

@@ -9,38 +9,35 @@ use barbless_domain::grant::{self, Grant};
 use barbless_domain::release::{HelmHook, HookEvent};
 use serde_json::Value;
 
-use super::{Context, policy, records, release, report};
+use super::{Context, policy, records, release};
 use crate::progress::Notice;
 
-/// Whether the delete hooks of a record run. Those of a record without a valid signature do not.
-///
-/// # Errors
-/// If the policy denies them.
-pub(super) async fn may_run(context: &Context, record: &Record) -> Result<bool, Failure> {
+/// Fails if the record has delete hooks, and no valid signature or hooks that the policy denies. Skipping them is for the
+/// user to decide: one of them may take a backup.
+pub(super) async fn check(context: &Context, record: &Record) -> Result<(), Failure> {
     let hooks = record.hooks.iter().map(|it| &it.hook);
     let hooks =
         hooks.filter(|it| it.events.contains(&HookEvent::PreDelete) || it.events.contains(&HookEvent::PostDelete));
     let hooks = Vec::from_iter(hooks.map(|it| (&it.target, &it.object)));
     if hooks.is_empty() {
-        return Ok(true);
+        return Ok(());
     }
-    if !record.is_authentic() {
-        let failure = records::not_authentic(context, &format!("v{}", record.revision));
-        let message = format!("the Helm delete hooks are skipped: {}", failure.message);
-        report::warn(context, Failure { message, ..failure }).await;
-        return Ok(false);
-    }
-    // Without the package its grant is unknown. The hooks passed the policy when the record was written.
-    let Ok(package) = context.instance.current() else { return Ok(true) };
-    let owned = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)));
-    policy::check_manifests(context, &package.grant, &hooks, &owned).await.map_err(|failure| {
+    let checked = match context.instance.current() {
+        _ if !record.is_authentic() => Err(records::not_authentic(context, &format!("v{}", record.revision))),
+        // Without the package its grant is unknown. The hooks passed the policy when the record was written.
+        Err(_) => Ok(()),
+        Ok(package) => {
+            let owned = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)));
+            policy::check_manifests(context, &package.grant, &hooks, &owned).await
+        }
+    };
+    checked.map_err(|failure| {
         let hint = format!(
             "{}; or skip the delete hooks with the annotation packages.deckhouse.io/skip-delete-hooks",
             failure.hint.as_deref().unwrap_or("retry")
         );
         failure.hint(hint)
-    })?;
-    Ok(true)
+    })
 }
 
 /// Drops the hooks that a module's grant denies. An application's delete hooks outside of its namespace are replaced by what
