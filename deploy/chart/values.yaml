@@ -118,10 +118,10 @@ dashboard:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# The memory limit leaves room for the child process that compiles components.
+# The operator sizes its memory pools from the limit (docs/operating/sharing.md).
 resources:
   requests: {cpu: 100m, memory: 256Mi}
-  limits: {memory: 3Gi}
+  limits: {memory: 6Gi}
 # Size limit of the emptyDir for cached bundles, compiled components and run records. All other state is in the cluster.
 dataSizeLimit: 8Gi
 

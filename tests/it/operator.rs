@@ -287,7 +287,7 @@ impl Stage {
     }
 
     /// How often the hooks of a [`witnessed`] package ran: onStartup, beforeHelm, beforeDeleteHelm, afterDeleteHelm.
-    async fn marks(&self, name: &str) -> [usize; 4] {
+    pub(crate) async fn marks(&self, name: &str) -> [usize; 4] {
         let marks = self.list("ConfigMap", "witness").await;
         ["onStartup", "beforeHelm", "beforeDeleteHelm", "afterDeleteHelm"].map(|stage| {
             marks.iter().filter(|it| it["metadata"]["labels"]["witness"] == format!("d8a-{name}-{stage}")).count()

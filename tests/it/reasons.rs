@@ -26,10 +26,10 @@ const OTHER_WORDS: &[&str] = &[
      CrashLoopBackOff CreateContainerConfigError CreateContainerError RunContainerError ErrImagePull \
      ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
     // Kinds, condition types and phases of Barbless.
-    "Application ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
+    "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
      OperatorConfiguration Accepted Configured FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
-     RequestsAccepted Stalled Active Error",
+     RequestsAccepted Stalled Verified Active Error",
     // Tasks, their steps and their states, as the queues show them.
     "ApplyKubeConfigValues ConvergeModules DiscoverHelmReleases GlobalHookEnableKubernetesBindings \
      GlobalHookEnableScheduleBindings GlobalHookRun GlobalHookWaitKubernetesSynchronization HookRun ModuleDelete \

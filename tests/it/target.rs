@@ -105,6 +105,11 @@ impl Target {
         }
     }
 
+    /// Says that the program was killed: the next one runs Helm hooks again, whatever became of their last answers.
+    pub(crate) fn program_died(&self) {
+        self.scenario.injector.iter().for_each(FaultInjector::client_died);
+    }
+
     /// Whether faults are injected.
     pub(crate) fn has_faults(&self) -> bool {
         self.scenario.injector.is_some()

@@ -23,7 +23,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 {{ include "barbless.metadata" (list . $name "") }}
 rules:
-  - {apiGroups: [deckhouse.io], resources: [packagerepositories], verbs: [get, list, watch]}
+  - {apiGroups: [deckhouse.io], resources: [applicationapprovals, packagerepositories], verbs: [get, list, watch]}
   {{- if .Values.watchNamespace }}
   - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get]}
   {{- else }}
@@ -56,6 +56,7 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames:
       - applications.deckhouse.io
+      - applicationapprovals.deckhouse.io
       - applicationpackages.deckhouse.io
       - applicationpackageversions.deckhouse.io
       - moduleconfigs.deckhouse.io

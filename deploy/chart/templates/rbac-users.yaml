@@ -22,6 +22,15 @@ rules:
   - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch]}
   - {apiGroups: [deckhouse.io], resources: [applications/inspect], verbs: [get]}
 ---
+# For `barbless approve`. Whoever has it can give packages any permission that the operator has.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . (print $global ":approver") "") }}
+rules:
+  - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch]}
+  - {apiGroups: [deckhouse.io], resources: [applications/inspect], verbs: [get]}
+  - {apiGroups: [deckhouse.io], resources: [applicationapprovals], verbs: [get, list, watch, create, delete]}
+---
 # Without PackageRepositories, which hold credentials.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -236,6 +236,16 @@ pub trait Bundles: Send + Sync {
     fn registry(&self, _namespace: &str) -> Option<Value> {
         None
     }
+
+    /// Who signed the bundle that was fetched last, or why it is not verified. `None` if no signature is required.
+    fn verification(&self) -> Option<Result<String, Failure>> {
+        None
+    }
+
+    /// Whether other signatures are required now than when a bundle was last fetched.
+    fn is_verification_outdated(&self) -> bool {
+        false
+    }
 }
 
 #[cfg(test)]

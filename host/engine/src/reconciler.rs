@@ -44,6 +44,7 @@ mod lookup;
 mod maintenance;
 mod manifests;
 pub(crate) mod package;
+pub mod permission_approval;
 pub mod permissions;
 mod policy;
 pub mod records;
@@ -55,6 +56,7 @@ mod seed;
 mod selection;
 pub mod settings;
 pub mod settings_from;
+mod snapshot_memory;
 pub mod spans;
 pub mod survey;
 mod terminating;
@@ -360,6 +362,7 @@ impl Driver {
     /// Keeps what performers of effects need to know of the object.
     async fn remember(&self, desired: &Desired) {
         self.context.instance.data().wanted = desired.settings.clone();
+        self.context.instance.data().wanted_version = Some(desired.version.clone());
         self.context.instance.data().take_over = desired.take_over;
         self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
         self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);

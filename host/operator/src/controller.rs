@@ -26,6 +26,7 @@ use crate::{admission, server};
 use election::Election;
 
 pub(crate) mod applications;
+mod approvals;
 mod election;
 mod probes;
 mod record_key;
@@ -100,8 +101,9 @@ impl Operator {
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
         let endpoint = https.as_ref().map(server::Server::endpoint);
         let registrar = Arc::new(Registrar::new(services.cluster.clone(), &config.namespace, endpoint));
-        let being_signed = tokio::sync::watch::Sender::default();
-        let shared = Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence, being_signed });
+        let (being_signed, approvals) = Default::default();
+        let shared =
+            Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence, being_signed, approvals });
         probes.show(&shared);
         let mut tasks = JoinSet::new();
         tasks.spawn(applications::watch_applications(Arc::clone(&shared)));
@@ -147,6 +149,7 @@ impl Operator {
                     .await
             }
         });
+        self.tasks.spawn(approvals::follow(Arc::clone(&shared)));
         let stop = CancellationToken::new();
         let _stop_with_this = stop.drop_guard_ref();
         let out_of_time = async {

@@ -70,8 +70,8 @@ async fn handle(
         if query.options.show_secrets {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");
         }
-        let permit =
-            Arc::clone(if query.view == View::Render { &api.renderings } else { &api.answers }).acquire_owned().await;
+        let renders = matches!(query.view, View::Render | View::Approval);
+        let permit = Arc::clone(if renders { &api.renderings } else { &api.answers }).acquire_owned().await;
         let (shared, runtime) = (Arc::clone(&api.shared), tokio::runtime::Handle::current());
         // Masking is work for the processor. The permit goes with the work, which outlives a caller who leaves.
         let work = tokio::task::spawn_blocking(move || {

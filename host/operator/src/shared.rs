@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::Services;
+use barbless_engine::reconciler::permission_approval::KnownApprovals;
 use barbless_engine::reconciler::webhooks::Registrar;
 
 use crate::catalog::Catalogue;
@@ -30,6 +31,7 @@ pub struct Shared {
     pub(crate) fence: Fence,
     /// They start once their release records are signed.
     pub(crate) being_signed: tokio::sync::watch::Sender<BTreeSet<ApplicationId>>,
+    pub(crate) approvals: tokio::sync::watch::Sender<KnownApprovals>,
 }
 
 impl Shared {

@@ -33,7 +33,7 @@ pub enum DebugCommand {
     Retry(Retry),
     /// Skip some hooks, until --undo.
     Skip(Skip),
-    /// Approve the action that an application or module waits for, such as the deletion of a PVC. `why` shows it.
+    /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
     Approve(Approve),
 }
 
@@ -208,6 +208,12 @@ pub struct Approve {
     /// Approve only the request with this ID, as the status shows it. Default: the request that is pending now.
     #[arg(long)]
     pub id: Option<String>,
+    /// Approve the pending permissions without a prompt.
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Show the request and approve nothing.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,

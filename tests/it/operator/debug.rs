@@ -36,7 +36,7 @@ impl Desk {
     }
 
     /// An operator with the inspect API. Its reviews are spared the faults: a caller gets them as errors.
-    async fn operator(&self) -> Operating {
+    pub(crate) async fn operator(&self) -> Operating {
         self.stage.operator_on(self.stage.api.router(), &[SECURE]).await
     }
 

@@ -89,7 +89,7 @@ impl Services {
 
     /// The same for one application: with its platform and limits, and as its ServiceAccount in `namespace` if it has one.
     pub fn of(&self, namespace: &str, trust: &Trust, platform: watch::Receiver<Platform>) -> Arc<Self> {
-        let mut services = Self { platform, sandbox: self.sandbox_for(trust), ..self.clone() };
+        let mut services = Self { platform, sandbox: self.sandbox_for(trust).for_namespace(namespace), ..self.clone() };
         if let Some(account) = &trust.service_account {
             services.cluster = services.cluster.as_service_account(namespace, account);
         }
@@ -160,6 +160,8 @@ pub struct Instance {
     pub grants: Grants,
     /// Whether deleting data needs approval.
     pub approval: super::approval::Approval,
+    /// Set if its grant has `asApproved`. Without it, such an application never loads.
+    pub approval_source: Option<super::permission_approval::ApprovalSource>,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<super::permissions::AutoGrant>,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
@@ -208,6 +210,10 @@ pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
     /// `spec.settings` as they were seen last; not checked.
     pub(super) wanted: Value,
+    /// `spec.packageVersion` as it was seen last.
+    pub(super) wanted_version: Option<String>,
+    /// The request that was last found to need approval.
+    pub(super) pending_approval: Option<barbless_cluster::crd::PendingApproval>,
     /// The settings of the last revision. Delete hooks get them in place of `spec.settingsFrom`.
     pub(super) released_settings: Value,
     /// The take-over annotation as it was seen last.
@@ -300,6 +306,7 @@ impl Instance {
             bundles,
             grants,
             approval: super::approval::Approval::default(),
+            approval_source: None,
             auto_grant: None,
             operator_namespace: None,
             in_operator_namespace: false,

@@ -19,7 +19,7 @@ use serde_json::{Map, Value};
 use super::instance::{LinkedComponent, LoadedPackage};
 use super::jq::Filters;
 use super::library::{Compiled, Loan};
-use super::{Context, policy, records};
+use super::{Context, permission_approval, policy, records};
 use crate::progress::Notice;
 use crate::report::failure_of;
 
@@ -58,6 +58,7 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     let history = records::history(context).await.map_err(transient)?;
     let suspended = records::suspended_without_records(context, &history).await.map_err(transient)?;
     policy::admit(context, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
+    permission_approval::check(context, &loaded.package).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     let redactor = &context.instance.redactor;
     for record in deployed.into_iter().chain(history.last()) {
@@ -75,6 +76,7 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         let hint = "the installed version stays until the requirements of the new one are met";
         return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) });
     }
+    Box::pin(permission_approval::report_widening(context, &loaded.package, deployed)).await;
     // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
     let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
     loaded.deployed_settings = comparable.map(|record| record.settings.clone());
@@ -217,7 +219,10 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
         let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
         restored(package, settings, &patches)
     };
-    let settings = if data.wanted.is_null() { &data.released_settings } else { &data.wanted };
+    // The settings of the object are meant for the version that it names.
+    let is_superseded =
+        data.wanted_version.as_ref().is_some_and(|it| *it != candidate.package.manifest.version.to_string());
+    let settings = if data.wanted.is_null() || is_superseded { &data.released_settings } else { &data.wanted };
     context.instance.redactor.add_settings(settings, Some(&candidate.package));
     let values = match restore(settings.clone()) {
         Ok((values, unfit)) if !refused => {

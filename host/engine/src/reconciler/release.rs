@@ -129,6 +129,7 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     let plan = permissions::checked_plan(context, &package.grant, input, made.missing).await?;
     Box::pin(policy::check_plan(context, &package.grant, &plan)).await?;
     identity.exemptions = Some(context.instance.data().exemptions.clone());
+    identity.requested_permissions = Some(package.package.manifest.permissions.clone());
     let unlabelled = match unlabelled {
         Some(input) => Box::pin(self::plan(context, &package.grant, input)).await?.digest,
         None => plan.digest.clone(),
@@ -550,7 +551,9 @@ async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &Can
     let cluster = &context.services.cluster;
     let history = records::history(context).await?;
     let Some(mut record) = history.last().cloned() else { return Ok(()) };
-    let skip_hooks = skip_hooks || !Box::pin(delete_hooks::may_run(context, &record)).await?;
+    if !skip_hooks {
+        Box::pin(delete_hooks::check(context, &record)).await?;
+    }
     records::save_for_resume(context, &history).await?;
     let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);

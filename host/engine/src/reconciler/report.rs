@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use barbless_cluster::EventType;
 use barbless_cluster::crd::Url;
+use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::grant::approval::AWAITING_APPROVAL;
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::status::{Milestone, Status};
+use barbless_domain::status::{Milestone, Status, StatusCondition};
 use jiff::Timestamp;
 use tokio::sync::watch;
 
@@ -85,7 +87,17 @@ fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationSta
     if let Ok(current) = context.instance.current() {
         status.conditions.extend(barbless_domain::deckhouse::ignored::conditions(&current.package));
     }
+    status.conditions.extend(context.instance.bundles.verification().map(|outcome| {
+        let (status, reason, message) = match outcome {
+            Ok(signer) => ("True", "Succeeded".to_owned(), signer),
+            Err(failure) => ("False", failure.reason, failure.message),
+        };
+        StatusCondition { kind: VERIFIED.to_owned(), status: status.to_owned(), reason, message }
+    }));
     let mut shown = barbless_cluster::ApplicationStatus::from(&status);
+    if status.summary.state == AWAITING_APPROVAL {
+        shown.pending_approval.clone_from(&context.instance.data().pending_approval);
+    }
     if let Some((settings, endpoints)) =
         context.instance.data().published.clone().filter(|_| status.current_version.is_some())
     {

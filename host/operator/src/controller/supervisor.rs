@@ -11,7 +11,9 @@ use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
 use barbless_domain::requirement::{AbsentModules, Platform};
+use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::permission_approval::ApprovalSource;
 use barbless_engine::reconciler::settings_from::SpecObserver;
 use barbless_engine::reconciler::{self, Handle, Instance};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -45,9 +47,11 @@ impl Supervisor {
         let stop = self.stop.clone();
         let Some(Some((seen, turn))) = stop.run_until_cancelled(Box::pin(self.admit())).await else { return };
         let trust = trust(&self.shared.fleet.configuration().borrow(), &seen);
-        let (id, handle) = (seen.id.clone(), self.start(&seen, trust.clone(), turn));
+        let spec = &seen.application.spec;
+        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let (id, handle) = (seen.id.clone(), self.start(&seen, trust.clone(), Arc::clone(&bundles), turn));
         self.shared.fleet.set_handle(&id, Some(handle.clone()));
-        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, &trust))).await;
+        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, &trust, &*bundles))).await;
         if stop.is_cancelled() {
             handle.drain();
         } else {
@@ -117,11 +121,14 @@ impl Supervisor {
         written.is_ok()
     }
 
-    fn start(&self, seen: &SeenApplication, trust: Trust, turn: Turn) -> Handle {
+    fn start(&self, seen: &SeenApplication, trust: Trust, bundles: Arc<dyn Bundles>, turn: Turn) -> Handle {
         let services = self.shared.services.of(seen.id.namespace(), &trust, self.platform.clone());
-        let spec = &seen.application.spec;
-        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let approval_source = trust.needs_approval().then(|| ApprovalSource {
+            repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
+            approvals: self.shared.approvals.subscribe(),
+        });
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
+        instance.approval_source = approval_source;
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.uid = Some(seen.uid.clone());
         let config = &self.shared.config;
@@ -144,10 +151,9 @@ impl Supervisor {
     }
 
     /// Tells the loop what happens, for as long as it is the right loop.
-    async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust) {
+    async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust, bundles: &dyn Bundles) {
         let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
-        let spec = &known.application.spec;
-        let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
+        let mut approvals = self.shared.approvals.subscribe();
         let mut registry = bundles.registry(known.id.namespace());
         let mut paused = self.shared.modules().map_or_else(|| watch::channel(None).1, |modules| modules.paused());
         let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
@@ -167,7 +173,17 @@ impl Supervisor {
                     handle.send(pause(&mut paused)).await;
                     continue;
                 }
+                Ok(()) = approvals.changed(), if trusted.needs_approval() => {
+                    if handle.is_approval_revoked() {
+                        return;
+                    }
+                    handle.send(Event::CatalogueChanged).await;
+                    continue;
+                }
                 Ok(()) = catalogue.changed() => {
+                    if bundles.is_verification_outdated() {
+                        return;
+                    }
                     handle.send(Event::CatalogueChanged).await;
                     // New credentials must reach the pull secrets that templates make of them.
                     let before = std::mem::replace(&mut registry, bundles.registry(known.id.namespace()));

@@ -8,7 +8,7 @@ use barbless_engine::report::{Exit, Report};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 
-use super::query::Query;
+use super::query::{Query, View};
 use crate::server::tls;
 
 const AUTHENTICATED: &str = "system:authenticated";
@@ -38,6 +38,12 @@ pub(super) async fn admit(
         name: query.scope.name().unwrap_or_default(),
     };
     require(cluster, &user, access).await?;
+    if query.view == View::Approval {
+        // The plan runs the package with permissions that it does not have yet.
+        let approve =
+            Access { verb: "create", group: access.group, resource: "applicationapprovals", ..Access::default() };
+        require(cluster, &user, approve).await?;
+    }
     if query.options.show_secrets {
         // A verb, because read-only roles often have `get` on every resource of a group.
         require(cluster, &user, Access { verb: "reveal", ..access }).await?;

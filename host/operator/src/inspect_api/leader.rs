@@ -65,6 +65,10 @@ async fn items_of(
     standings: &[Value],
 ) -> Result<Vec<Value>, Report> {
     let Query { scope, view, options } = query;
+    let plan = match handle(shared, id).filter(|_| *view == View::Approval) {
+        Some(handle) => Some(Box::pin(handle.plan_pending_approval()).await?),
+        None => None,
+    };
     let mut inspection = handle(shared, id).and_then(|handle| handle.inspect());
     let rendered = match &mut inspection {
         Some(inspection) if *view == View::Render => inspection.render().await,
@@ -102,6 +106,7 @@ async fn items_of(
             vec![item]
         }
         (View::Render, Some(it)) => it.manifests(&secrets),
+        (View::Approval, Some(_)) => Vec::from_iter(plan),
         (View::Dump, Some(it)) => vec![it.dump(&secrets)],
         _ if scope.name().is_some() => {
             return Err(Report { message: "the operator does not manage it".to_owned(), ..not_found(scope) });

@@ -49,6 +49,8 @@ pub enum View {
     Scheduler,
     Render,
     Dump,
+    /// The plan of a version that waits for approval.
+    Approval,
 }
 
 /// The parameters of a query.
@@ -64,7 +66,7 @@ pub struct Options {
 }
 
 impl View {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Applications,
         Self::Status,
         Self::Why,
@@ -76,6 +78,7 @@ impl View {
         Self::Scheduler,
         Self::Render,
         Self::Dump,
+        Self::Approval,
     ];
 
     fn as_str(self) -> &'static str {
@@ -91,11 +94,12 @@ impl View {
             Self::Scheduler => "scheduler",
             Self::Render => "render",
             Self::Dump => "dump",
+            Self::Approval => "approval",
         }
     }
 
     fn needs_name(self) -> bool {
-        matches!(self, Self::Status | Self::Why | Self::Tree | Self::Snapshots | Self::Render)
+        matches!(self, Self::Status | Self::Why | Self::Tree | Self::Snapshots | Self::Render | Self::Approval)
     }
 
     fn path_of_one(self, namespace: &str, name: &str) -> String {
@@ -159,7 +163,7 @@ impl Query {
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
         let (scope, view) = match segments[..] {
             ["", view] => (Scope::All, view),
-            ["", "modules", .., "applications"] => return Err(no_route()),
+            ["", "modules", .., "applications" | "approval"] => return Err(no_route()),
             ["", "modules", view] => (Scope::Modules, view),
             ["", "modules", name, view] => (Scope::of_module(name)?, view),
             ["", "namespaces", namespace, view] => (Scope::of_namespace(namespace)?, view),
@@ -182,7 +186,7 @@ pub fn paths() -> Vec<String> {
             paths.extend(["", "/namespaces/{namespace}"].map(|scope| format!("{ROOT}{scope}/{}", view.as_str())));
         }
         paths.push(view.path_of_one("{namespace}", "{name}"));
-        if view != View::Applications {
+        if !matches!(view, View::Applications | View::Approval) {
             paths.extend((!view.needs_name()).then(|| format!("{ROOT}/modules/{}", view.as_str())));
             paths.push(format!("{ROOT}/modules/{{name}}/{}", view.as_str()));
         }

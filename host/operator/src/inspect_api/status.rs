@@ -164,6 +164,7 @@ pub fn status(application: &Value) -> Value {
         "recentRuns",
         "deletionStep",
         "suspensionStep",
+        "pendingApproval",
     ] {
         document[field] = application["status"][field].clone();
     }

@@ -2,6 +2,7 @@
 //!
 //! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
+use barbless_domain::grant::approval::AWAITING_APPROVAL;
 use barbless_domain::status::HELD_UP_BY;
 use barbless_engine::format::{list, text_of};
 use barbless_health::Verdict;
@@ -248,6 +249,9 @@ impl Diagnosis {
                 }
                 (_, "RequirementsUnmet" | "RequirementsUnknown") => {
                     (format!("barbless scheduler {application}"), "required and available versions")
+                }
+                (_, AWAITING_APPROVAL) => {
+                    (format!("barbless approve {application}"), "review the permissions and the plan")
                 }
                 (_, "DownloadFailed") => {
                     ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")

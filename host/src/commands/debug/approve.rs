@@ -1,4 +1,4 @@
-//! `barbless approve`: copies the ID of the pending request from the status into an annotation.
+//! `barbless approve`: approves the permissions or the deletion that an application waits for.
 
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_engine::format::{spelled, text_of};
@@ -11,6 +11,8 @@ use super::print;
 use super::session::Session;
 use crate::cli::Approve;
 
+mod permissions;
+
 pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
@@ -19,23 +21,33 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
     let name = spelled(scope.namespace(), application.name());
     let refuse =
         |code, message: String| Report::new(code, message).at(name.clone()).hint(format!("see barbless why {name}"));
+    let check_request = |id: &str| match args.id.as_deref().filter(|given| *given != id) {
+        _ if object["status"]["observedGeneration"] != object["metadata"]["generation"] => {
+            Err(refuse("RequestChanged", "the operator has not seen the latest change yet".to_owned()))
+        }
+        Some(given) => Err(refuse("RequestChanged", format!("the pending request is {id}, not {given}"))),
+        None => Ok(()),
+    };
+    if let Ok(pending) = serde_json::from_value(object["status"]["pendingApproval"].clone()) {
+        let request = permissions::request(&application, &object, &pending);
+        check_request(&request.id())?;
+        return Box::pin(permissions::review(&session, args, &request, &pending.version)).await;
+    }
     let Some((id, message)) = status::pending_approval(&object["status"]) else {
         return Err(refuse("NothingToApprove", "nothing is waiting for approval".to_owned()));
     };
-    if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
-        return Err(refuse("RequestChanged", "the operator has not seen the latest change yet".to_owned()));
+    check_request(id)?;
+    if !args.dry_run {
+        let annotate = session.cluster.annotate_application(&application, APPROVE_DELETION, Some(id));
+        session.within(async { annotate.await.map_err(refusal) }).await?;
     }
-    if let Some(given) = args.id.as_deref().filter(|given| *given != id) {
-        return Err(refuse("RequestChanged", format!("the pending request is {id}, not {given}")));
-    }
-    let annotate = session.cluster.annotate_application(&application, APPROVE_DELETION, Some(id));
-    session.within(async { annotate.await.map_err(refusal) }).await?;
     let request = message.split_once(": ").map_or(message, |(_, request)| request);
     let document = json!({
         "namespace": scope.namespace(), "name": application.name(), "request": request,
-        "annotations": {APPROVE_DELETION: id},
+        "annotations": {APPROVE_DELETION: id}, "approved": !args.dry_run,
     });
     print(&document, args.output, true, |it, _| {
-        format!("{} approved: {}\n", status::subject(it), printable(text_of(&it["request"]), false))
+        let outcome = if it["approved"] == true { "approved" } else { "waits" };
+        format!("{} {outcome}: {}\n", status::subject(it), printable(text_of(&it["request"]), false))
     })
 }

@@ -190,6 +190,15 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
     ] {
         site.check(user, line, code, part).await;
     }
+    for (token, status) in [("of-alice", 403), ("of-root", 500)] {
+        let request = Request::get("/api/v1/namespaces/default/applications/web/approval");
+        let request = request.header("authorization", format!("Bearer {token}")).body(Body::empty()).unwrap();
+        assert_eq!(
+            https(site.leader, &site.bundle, request).await.status(),
+            status,
+            "only an approver may run the plan"
+        );
+    }
     let bare = Request::get("/api/v1/dump").body(Body::empty()).unwrap();
     assert_eq!(https(site.leader, &site.bundle, bare).await.status(), 401);
     for (command, view) in

@@ -1,0 +1,28 @@
+//! Keeps the leader's list of ApplicationApprovals up to date.
+
+use std::sync::Arc;
+
+use barbless_domain::configuration::Configuration;
+use futures::StreamExt as _;
+
+use crate::shared::Shared;
+
+/// Never ends. It watches only once a grant needs approvals, since older installations lack their CRD and RBAC rule.
+pub(super) async fn follow(shared: Arc<Shared>) {
+    let _ = shared.fleet.configuration().wait_for(Configuration::uses_approvals).await;
+    let mut changes = shared.cluster.watch_approvals().boxed();
+    while let Some(change) = changes.next().await {
+        if let Err(error) = &change {
+            tracing::warn!(error, "watching ApplicationApprovals");
+        }
+        shared.approvals.send_if_modified(|known| {
+            let new = Some(change.map(Arc::from));
+            // An interrupted watch revokes nothing.
+            let is_news = *known != new && !matches!((&*known, &new), (Some(Ok(_)), Some(Err(_))));
+            if is_news {
+                *known = new;
+            }
+            is_news
+        });
+    }
+}

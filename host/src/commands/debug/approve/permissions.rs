@@ -1,0 +1,113 @@
+//! Shows the permissions that a version requests and its plan, and creates the ApplicationApproval.
+
+use std::io::IsTerminal as _;
+
+use barbless_cluster::crd::PendingApproval;
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::identity::ApplicationId;
+use barbless_engine::format::{list, text_of};
+use barbless_engine::report::{Exit, Report, printable};
+use barbless_operator::inspect_api::errors::refusal;
+use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
+use barbless_operator::inspect_api::status;
+use serde_json::{Value, json};
+
+use crate::cli::{Approve, Listing};
+use crate::commands::debug::print;
+use crate::commands::debug::session::Session;
+use crate::output;
+
+/// A tenant may be able to write the status. So the ID and the text are computed here, from what will be approved.
+pub(super) fn request<'a>(
+    application: &'a ApplicationId,
+    object: &'a Value,
+    pending: &'a PendingApproval,
+) -> ApprovalRequest<'a> {
+    let spec = &object["spec"];
+    let repository = spec["packageRepositoryName"].as_str().unwrap_or(LOCAL);
+    ApprovalRequest {
+        application,
+        repository,
+        package: text_of(&spec["packageName"]),
+        permissions: &pending.permissions,
+    }
+}
+
+pub(super) async fn review(
+    session: &Session<'_>,
+    args: &Approve,
+    request: &ApprovalRequest<'_>,
+    version: &str,
+) -> Result<Exit, Report> {
+    let (application, id) = (request.application, request.id());
+    let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
+    let changes = request
+        .changes(&approvals)
+        .ok_or_else(|| Report::new("NothingToApprove", "the request is already approved"))?;
+    let query = Query { scope: Scope::One(application.clone()), view: View::Approval, options: Options::default() };
+    let plan = match session.ask(&query).await.map(|mut it| it["items"][0].take()) {
+        Ok(plan) if plan["id"] == id => plan,
+        Ok(_) => {
+            return Err(Report::new("RequestChanged", "the request has just changed").hint("run the command again"));
+        }
+        Err(report) => json!({"unavailable": report.message}),
+    };
+    let mut document = json!({
+        "namespace": application.namespace(), "name": application.name(), "id": id, "version": version,
+        "spec": request.approval(), "changes": changes, "plan": plan, "approval": null,
+    });
+    let is_text = matches!(args.output, Listing::Table | Listing::Wide);
+    if is_text {
+        output::print(&text(&document))?;
+    }
+    if !args.dry_run {
+        if !(args.yes || args.id.is_some() || (is_text && confirm()?)) {
+            return Err(Report::new("ConfirmationRequired", "nothing was approved")
+                .hint(format!("to approve this request, run the command with --id {id}")));
+        }
+        document["approval"] =
+            session.within(async { session.cluster.approve(request).await.map_err(refusal) }).await?.into();
+    }
+    print(&document, args.output, true, |it, _| match it["approval"].as_str() {
+        Some(name) => format!("\napplicationapproval/{name} created\n"),
+        None => format!("\nTo approve it: barbless approve {} --id {}\n", status::subject(it), text_of(&it["id"])),
+    })
+}
+
+fn confirm() -> Result<bool, Report> {
+    let (stdin, mut answer) = (std::io::stdin(), String::new());
+    if !stdin.is_terminal() {
+        return Ok(false);
+    }
+    output::print("\nApprove? [y/N] ")?;
+    Ok(stdin.read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes"))
+}
+
+fn text(document: &Value) -> String {
+    let (spec, changes, plan) = (&document["spec"], &document["changes"], &document["plan"]);
+    let [package, repository, version] =
+        [&spec["packageName"], &spec["packageRepositoryName"], &document["version"]].map(text_of);
+    let mut lines =
+        vec![format!("{}: package {package} {version} of repository {repository}", status::subject(document))];
+    let mut section = |title: &str, items: Vec<String>| {
+        let none = items.is_empty().then(|| "none".to_owned());
+        lines.extend([String::new(), title.to_owned()]);
+        lines.extend(items.into_iter().chain(none).map(|it| format!("  {it}")));
+    };
+    let signed = |sign, key| list(&changes[key]).iter().map(move |it| format!("{sign} {}", text_of(it)));
+    let title = match changes["isFirst"] == true {
+        true => "Permissions (first approval in this namespace):",
+        false => "Permissions, compared with those approved:",
+    };
+    section(title, signed('+', "added").chain(signed('-', "removed")).collect());
+    let operations = list(&plan["operations"])
+        .iter()
+        .map(|it| format!("hook '{}': {}", text_of(&it["hook"]), text_of(&it["operation"])));
+    let objects =
+        list(&plan["objects"]).iter().map(|it| format!("{} {}", text_of(&it["change"]), text_of(&it["object"])));
+    let notes = [("problem", "incomplete"), ("unavailable", "not available")];
+    let notes = notes.into_iter().filter_map(|(key, label)| Some(format!("{label}: {}", plan[key].as_str()?)));
+    section("Plan:", operations.chain(objects).chain(notes).collect());
+    lines.iter().map(|line| printable(line, false) + "\n").collect()
+}
