@@ -147,6 +147,7 @@ async fn kill_at_every_request(operation: Operation) {
             }
             places += 1;
             let place = format!("{operation:?} killed at write {write}, performed: {performed}");
+            site.api.program_died();
             site.owner_dies().await;
             let next = site.another("next");
             // What was over already is not begun again, as in the host.

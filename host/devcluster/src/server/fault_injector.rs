@@ -235,6 +235,12 @@ impl FaultInjector {
         self.0.state.lock().deeds.made_twice()
     }
 
+    /// Says that the client was killed. Its successor cannot know which answers were lost, so [`Self::made_twice`] does not
+    /// compare the writes of the two.
+    pub fn client_died(&self) {
+        self.0.state.lock().deeds.client_died();
+    }
+
     fn strike(&self, number: u64, asked: &Asked, blow: FaultKind) {
         let mut state = self.0.state.lock();
         if state.struck.len() >= STRUCK_MAX {

@@ -24,6 +24,8 @@ pub(super) struct CommittedWrite {
     json_patch: bool,
     runs_once: bool,
     lost: bool,
+    /// Its client has died since, and a later write is that of a successor.
+    orphaned: bool,
     uid: String,
     /// What clients say of the object, as a number.
     content: u64,
@@ -47,6 +49,7 @@ impl CommittedWrite {
             json_patch: asked.json_patch,
             runs_once: asked.runs_once,
             lost,
+            orphaned: false,
             uid: metadata("uid"),
             content: content(answer),
         }
@@ -91,11 +94,15 @@ impl Deeds {
         self.0.push_back(deed);
     }
 
+    pub(super) fn client_died(&mut self) {
+        self.0.iter_mut().for_each(|deed| deed.orphaned = true);
+    }
+
     pub(super) fn made_twice(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (index, lost) in self.0.iter().enumerate().filter(|(_, deed)| deed.lost) {
             // The next write that is known to have come through ends the doubt: what comes after it is meant.
-            for later in self.0.iter().skip(index + 1) {
+            for later in self.0.iter().skip(index + 1).take_while(|later| later.orphaned == lost.orphaned) {
                 if let Some(why) = lost.again(later) {
                     found.push(format!(
                         "{} {}: its answer was lost, and {} {why}",

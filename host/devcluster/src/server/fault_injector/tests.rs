@@ -192,3 +192,19 @@ async fn a_pod_may_be_created_again_once_a_conflict_has_shown_that_it_exists() {
     answer(&router, "POST", pods, pod).await;
     assert_eq!(weather.made_twice(), [""; 0]);
 }
+
+#[tokio::test]
+async fn writes_are_compared_within_one_client_and_not_with_its_successor() {
+    let cluster = cluster().await;
+    let generated = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "g-"}});
+    for (dies_after, repeated) in [(1, 0), (2, 1)] {
+        let injector = FaultInjector::new(9, FaultRates { lost: 10_000, ..FaultRates::CALM });
+        for write in 1..=2 {
+            answer(&injector.over(cluster.router()), "POST", COLLECTION, generated.clone()).await;
+            if write == dies_after {
+                injector.client_died();
+            }
+        }
+        assert_eq!(injector.made_twice().len(), repeated);
+    }
+}
