@@ -6,13 +6,18 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_barbless");
 
 /// A component with a beforeHelm, a kubernetes and a schedule hook.
 pub(crate) fn typical_hooks() -> Vec<u8> {
+    guest("typical.wasm")
+}
+
+/// A component of `tests/guests`.
+pub(crate) fn guest(file: &str) -> Vec<u8> {
     let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/guests");
-    if !guests.join("typical.wasm").exists() {
+    if !guests.join(file).exists() {
         assert!(
             std::process::Command::new(PROGRAM).args(["build", "--crates"]).arg(&guests).status().unwrap().success()
         );
     }
-    std::fs::read(guests.join("typical.wasm")).unwrap()
+    std::fs::read(guests.join(file)).unwrap()
 }
 
 pub(crate) fn write(path: &Path, bytes: &[u8]) {
@@ -21,7 +26,7 @@ pub(crate) fn write(path: &Path, bytes: &[u8]) {
 }
 
 /// In a folder that has the files `kubeconfig` and `config`.
-pub(crate) fn start_operator(folder: &Path, flag: &str) -> tokio::process::Child {
+pub(crate) fn start_operator(folder: &Path, flags: &str) -> tokio::process::Child {
     tokio::process::Command::new(PROGRAM)
         .args([
             "operator",
@@ -29,8 +34,8 @@ pub(crate) fn start_operator(folder: &Path, flag: &str) -> tokio::process::Child
             "--config=config",
             "--data-dir=data",
             "--log-level=warn,kube_client=error",
-            flag,
         ])
+        .args(flags.split(' '))
         .current_dir(folder)
         .kill_on_drop(true)
         .spawn()
