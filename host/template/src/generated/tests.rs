@@ -223,3 +223,29 @@ fn only_output_that_depends_on_the_seed_counts_as_predictable() {
         assert_eq!((found, rendered.files), (expected, crate::render(&input).unwrap().files));
     }
 }
+
+#[test]
+fn more_than_128_transformed_values_are_identified_by_call_path_alone() {
+    for (count, located) in [(128, 128), (129, 0)] {
+        let data: Vec<_> = (0..count).map(|i| format!("k{i}: x{{{{ randAlpha 9 | sha1sum }}}}")).collect();
+        let mut release = FakeRelease::new(&secret("s", &data.join("\n")));
+        let entries = release.deploy(&json!({})).values.entries;
+        assert_eq!((entries.len(), entries.iter().filter(|it| it.fields.is_some()).count()), (count, located));
+        let before = release.live.clone();
+        release.deploy(&json!({}));
+        assert_eq!(release.live, before);
+    }
+}
+
+#[test]
+fn up_to_64_kib_of_unused_values_are_kept_those_of_secrets_first() {
+    let data: Vec<_> = (0..33).map(|i| format!("k{i}: {{{{ randAlpha 2000 }}}}")).collect();
+    let config_map = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\ndata:\n  a: {{ randAlpha 4000 }}";
+    let mut release = FakeRelease::new(&format!("{config_map}{}", secret("s", &data.join("\n"))));
+    assert_eq!(release.deploy(&json!({})).values.entries.len(), 34);
+    release.publish("a.yaml", &secret("other", "a: b"));
+    let kept = release.deploy(&json!({})).values.entries;
+    let bytes: usize = kept.iter().map(|it| json!(it).to_string().len()).sum();
+    assert!((61 * 1024..=64 * 1024).contains(&bytes), "{bytes}");
+    assert!(kept.iter().all(|it| it.dormant && it.field_names().any(Field::is_secret)));
+}

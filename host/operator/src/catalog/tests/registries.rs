@@ -153,3 +153,16 @@ async fn a_registry_leads_no_further_inward_than_it_is() {
         assert_eq!(reach(registry).resolve("localhost".parse().unwrap()).await.is_ok(), dialled);
     }
 }
+
+#[tokio::test]
+async fn a_page_of_tags_has_at_most_4_mib() {
+    let page = |size: usize| {
+        let tags = r#"{"tags": ["a"]}"#;
+        serve(move |_, _| format!("{tags}{}", " ".repeat(size - tags.len())).into_response())
+    };
+    let registry = client(&page(4 << 20).await);
+    assert_eq!(Vec::from_iter(registry.tags("p", 1, |_| true).await.unwrap()), ["a"]);
+    let registry = client(&page((4 << 20) + 1).await);
+    let message = registry.tags("p", 1, |_| true).await.unwrap_err().message;
+    assert!(message.contains("exceeds 4194304 bytes"), "{message}");
+}
