@@ -16,6 +16,12 @@ fn assert_structure_limit(limit: usize, what: &str, later_reason: &str, content:
 }
 
 #[test]
+fn size() {
+    inspect(&vec![0; 160 * MIB]).assert_failure(&["ComponentNotWasm"]);
+    inspect(&vec![0; 160 * MIB + 1]).assert_failure(&["FileTooLarge"]);
+}
+
+#[test]
 fn functions() {
     assert_structure_limit(80_000, "functions", "ComponentMissingExport", |count| {
         format!("(core module {})", "(func)".repeat(count))
@@ -59,6 +65,7 @@ fn maximum_of_each_key() {
         ("functions", 1_000_000, ""),
         ("compilerCpuTime", 3_600, "s"),
         ("compilerWallTime", 3_600, "s"),
+        ("snapshotMemory", 65_536 * MIB, ""),
         ("compilerMemory", 65_536 * MIB, ""),
     ] {
         assert_limit(maximum, &[&format!("{key} must be")], |value| {

@@ -130,9 +130,7 @@ impl Folder {
         let home = self.root.path();
         let log = File::create(home.join("output")).unwrap();
         // Wasmtime reserves terabytes of address space, so the cap is on writable memory instead.
-        // The CPU limit is soft, because the compiler process sets a higher one for itself.
-        let script =
-            format!(r#"ulimit -d {} && ulimit -S -t {} && exec "$@""#, self.memory_cap / KIB, CPU_CAP.as_secs());
+        let script = format!(r#"ulimit -d {} && ulimit -t {} && exec "$@""#, self.memory_cap / KIB, CPU_CAP.as_secs());
         let mut child = Command::new("/bin/sh")
             .args(["-c", &script, "sh", env!("CARGO_BIN_EXE_barbless")])
             .args(args)

@@ -21,7 +21,7 @@ fn schedules(count: usize, per_hook: usize) -> Folder {
 #[test]
 fn package_size() {
     let package = |size| Folder::application().zeros("files", size - MANIFEST.len(), 30 * MIB);
-    assert_limit(256 * MIB, &["FileTooLarge"], |size| package(size).render());
+    assert_limit(256 * MIB, &["FileTooLarge", "together are larger than 268435456"], |size| package(size).render());
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn file_size() {
 
 #[test]
 fn chart_size() {
-    assert_limit(100 * MIB, &["FileTooLarge"], |size| {
+    assert_limit(100 * MIB, &["FileTooLarge", "together are larger than 104857600"], |size| {
         Folder::chart().zeros("files", size - CHART.len(), 3 * MIB).render()
     });
 }

@@ -134,14 +134,35 @@ pub fn bindings_beside(component: &Path) -> Result<PackageSource, Report> {
 /// Reads what belongs to a bundle below a folder, whose own path in the package is this.
 fn below(folder: &Path, path: &str) -> Result<PackageSource, Report> {
     let mut source = PackageSource::new();
-    let mut bytes_left = PACKAGE_BYTES;
+    let mut total = TotalSize::new(PACKAGE_BYTES);
     walk(folder, path, |path, inner| {
-        let bytes = read_bounded(path, file_limit(inner).min(bytes_left))
-            .map_err(|report| report.at(path.display().to_string()))?;
-        bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
+        let bytes = total.read(path, file_limit(inner))?;
         source.insert(inner, bytes).map_err(|problem| Report::new(&problem.reason, problem.to_string()))
     })?;
     Ok(source)
+}
+
+/// Reads files up to a limit for all of them.
+struct TotalSize {
+    used: u64,
+    limit: u64,
+}
+
+impl TotalSize {
+    const fn new(limit: u64) -> Self {
+        Self { used: 0, limit }
+    }
+
+    fn read(&mut self, path: &Path, file_limit: u64) -> Result<Vec<u8>, Report> {
+        let place = path.display().to_string();
+        let bytes = read_bounded(path, file_limit).map_err(|report| report.at(place.clone()))?;
+        self.used = self.used.saturating_add(bytes.len() as u64);
+        if self.used > self.limit {
+            let message = format!("with this file, all files together are larger than {} bytes", self.limit);
+            return Err(Report::new("FileTooLarge", message).at(place).hint("move large files out of the folder"));
+        }
+        Ok(bytes)
+    }
 }
 
 /// `.helmignore` is part of a chart; other hidden files are somebody's own.

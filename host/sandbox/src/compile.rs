@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::share::MemoryBudget;
-use rustix::process::{Resource, Rlimit, Signal, setrlimit};
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
@@ -325,16 +325,20 @@ fn compile() -> Result<(), (u8, String)> {
 
 /// Limits this process.
 fn bound(limits: &GuestLimits) -> rustix::io::Result<()> {
-    let both = |limit| Rlimit { current: Some(limit), maximum: Some(limit) };
+    // A process cannot raise the hard limit that it inherits.
+    let lower = |resource, soft: u64, hard: u64| {
+        let hard = hard.min(getrlimit(resource).maximum.unwrap_or(u64::MAX));
+        setrlimit(resource, Rlimit { current: Some(soft.min(hard)), maximum: Some(hard) })
+    };
     // Apple Silicon rejects every useful value, so there the compiler is bounded by CPU time and component size only.
     #[cfg(not(target_os = "macos"))]
-    setrlimit(Resource::As, both(limits.compile_memory_bytes))?;
+    lower(Resource::As, limits.compile_memory_bytes, limits.compile_memory_bytes)?;
     // The soft limit sends a signal of its own, by which the parent knows the cause; the hard one kills.
     let cpu = limits.compile_cpu_s.max(1);
-    setrlimit(Resource::Cpu, Rlimit { current: Some(cpu), maximum: Some(cpu.saturating_add(2)) })?;
-    setrlimit(Resource::Core, both(0))?;
-    setrlimit(Resource::Fsize, both(0))?;
-    setrlimit(Resource::Nofile, both(16))?;
+    lower(Resource::Cpu, cpu, cpu.saturating_add(2))?;
+    lower(Resource::Core, 0, 0)?;
+    lower(Resource::Fsize, 0, 0)?;
+    lower(Resource::Nofile, 16, 16)?;
     // Hooks that run come before hooks that are compiled; it is no harm if the system refuses.
     let _ = rustix::process::nice(10);
     Ok(())

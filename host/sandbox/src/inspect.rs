@@ -116,7 +116,7 @@ impl Walk {
         loop {
             let offset = (wasm.len() - rest.len()) as u64;
             // Not told that this is the end, the parser says by a type of its own that something is missing.
-            let eof = outer.is_empty() && rest.is_empty();
+            let eof = rest.is_empty() && outer.last().is_none_or(|(_, end)| *end == wasm.len());
             let (consumed, payload) = match parser.parse(rest, eof).map_err(|error| malformed(&error))? {
                 Chunk::NeedMoreData(_) => return Err(LoadError::Truncated { offset }),
                 Chunk::Parsed { consumed, payload } => (consumed, payload),
@@ -126,13 +126,14 @@ impl Walk {
                 Payload::Version { encoding: Encoding::Module, .. } if outer.is_empty() => {
                     return Err(LoadError::CoreModule);
                 }
-                Payload::ModuleSection { parser: inner, .. } | Payload::ComponentSection { parser: inner, .. } => {
+                Payload::ModuleSection { parser: inner, unchecked_range }
+                | Payload::ComponentSection { parser: inner, unchecked_range } => {
                     self.nested += 1;
                     bounded("nested modules and components", self.nested, NESTED_MAX)?;
-                    outer.push(std::mem::replace(&mut parser, inner));
+                    outer.push((std::mem::replace(&mut parser, inner), unchecked_range.end));
                 }
                 Payload::End(_) => match outer.pop() {
-                    Some(parent) => parser = parent,
+                    Some((parent, _)) => parser = parent,
                     None => return Ok(()),
                 },
                 payload => self.section(payload, outer.is_empty(), limits)?,

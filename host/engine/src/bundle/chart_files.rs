@@ -35,12 +35,10 @@ pub fn read(path: &Path, selection: Selection) -> Result<Files, Report> {
         return archive(path);
     }
     let mut files = BTreeMap::new();
-    let mut bytes_left = CHART_BYTES;
+    let mut total = super::TotalSize::new(CHART_BYTES);
     walk(path, selection, |path, inner| {
         let most = if inner.ends_with(".wasm") { super::file_limit(inner) } else { FILE_BYTES };
-        let bytes = read_bounded(path, most.min(bytes_left)).map_err(|report| report.at(path.display().to_string()))?;
-        bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
-        files.insert(inner.to_owned(), bytes);
+        files.insert(inner.to_owned(), total.read(path, most)?);
         Ok(())
     })?;
     Ok(Files(files))

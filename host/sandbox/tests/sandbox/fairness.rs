@@ -134,7 +134,8 @@ fn looping_namespaces_are_preempted_for_another_one() {
             |number| in_namespace(&sandbox, &endless, &format!("ns-{}", number % 5), &format!("hog-{number}"), &long);
         // It needs more CPU time than its credit.
         let other = in_namespace(&sandbox, &endless, "other", "web", &GuestLimits { cpu_ms: 150, ..limits() });
-        let over = over_before(&Vec::from_iter((0..50).map(hog)), async {
+        let hogs = Vec::from_iter((0..50).map(hog));
+        let over = over_before(&hogs, async {
             assert_eq!(other.run(&Arc::new(input())).await.end.reason(), "HookCpuTimeExceeded");
         });
         assert_eq!(over.await, 0);

@@ -69,6 +69,7 @@ fn what_is_wrong_with_a_component_has_a_name() {
         ),
         ("a giant table", text("(component (core module (table 1000000000 funcref)))"), "ComponentTooLarge"),
         ("no export", text("(component)"), "ComponentMissingExport"),
+        ("a module at the end", text("(component (core module))"), "ComponentMissingExport"),
         (
             "another world",
             text(r#"(component (instance $i) (export "a:b/c@1.0.0" (instance $i)))"#),
