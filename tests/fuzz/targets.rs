@@ -40,14 +40,14 @@ pub(crate) const TARGETS: &[Target] = &[
 
 const TEMPLATES: &[&str] = &[
     r#"{{- define "n" }}{{ . | quote }}{{ end }}{{/* c */}}a: {{ include "n" .Values.s | trunc 9 }}"#,
-    r#"{{ range $i, $v := .Values.l }}{{ if eq $i 1 }}{{ continue }}{{ else with $v }}- {{ printf "%5.2f %q %v" 1e3 'x' . }}{{ end }}{{ end }}"#,
+    r#"{{ range $i, $v := .Values.l }}{{ if eq $i 1 }}{{ continue }}{{ else if $v }}- {{ printf "%5.2f %q %v" 1e3 'x' . }}{{ end }}{{ end }}"#,
     r#"{{ $d := dict "a" (list 0x1f nil `r`) }}{{ $_ := set $d "b" (fromYaml "x: [1]") }}{{ mergeOverwrite $d .Values | toYaml | nindent 2 }}"#,
     r#"{{ regexReplaceAll "(?i)[a-z]+" (tpl "{{ .Release.Name }}" .) "$0" | b64enc | substr 1 -1 | wrap 3 | repeat 2 }}"#,
-    r#"{{ semverCompare ">=1.2-0" "v1.3.0" }}{{ now | dateModify "-1.5h" | date "2006-01-02" }}{{ div (mul 3 4) 5 | until | chunk 2 | toJson }}"#,
-    r#"{{ slice .Values.l 1 | toToml }}{{ index .Values "m" "k" | round 1.5 }}{{ urlParse "https://u@h:1/p?q" | urlJoin }}{{ seq 1 2 9 | snakecase | abbrev 5 }}"#,
+    r#"{{ semverCompare ">=1.2-0" "v1.3.0" }}{{ now | dateModify "-1.5h" | date "2006-01-02" }}{{ div (mul 3 4) 5 | int | until | chunk 2 | toJson }}"#,
+    r#"{{ slice .Values.l 1 | toToml }}{{ round (index .Values "m" "k") 1 }}{{ urlParse "https://u@h:1/p?q" | urlJoin }}{{ seq 1 2 9 | snakecase | abbrev 5 }}"#,
 ];
 const SCHEDULES: &[&str] =
-    &["*/5 0-6,23 ? JAN-mar sun", "30 0 0 29 2 *", "CRON_TZ=Europe/Berlin 30 2 * * *", "@every 1h30m", "@weekly"];
+    &["*/5 0-6,23 ? JAN-mar sun", "30 0 0 29 2 *", "TZ=Europe/Berlin 30 2 * * *", "@every 1h30m", "@weekly"];
 const RECORDS: &[&str] = &[
     "---\n# Source: t/a.yaml\napiVersion: v1\nkind: ConfigMap\nmetadata: &m {name: a}\ndata:\n  b: |+\n    c\n  <<: *m\n---\nkind: List\napiVersion: v1\nitems: []\n",
     r#"{"name":"web","namespace":"shop","version":1,"info":{"status":"deployed","last_deployed":"2020-01-01T00:00:00Z"},"chart":{"metadata":{"name":"t"},"files":[{"name":"f","data":"e30="}]},"config":{},"barbless":{"digest":"d"},"manifest":"---\n{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"a\"}}\n","hooks":[{"name":"h","events":["pre-delete"],"weight":1,"delete_policies":["hook-failed"],"last_run":{"phase":"Running"},"manifest":"{apiVersion: v1, kind: Pod, metadata: {name: h}}"}]}"#,

@@ -83,7 +83,7 @@ async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
     let stage = Stage::new().await;
     stage
         .configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "limits": {"snapshotMemory": "1Mi"}}]));
-    let binding = json!({"apiVersion": "v1", "kind": "ConfigMap", "labelSelector": {"matchLabels": {"large": "yes"}}, "keepFullObjectsInMemory": false});
+    let binding = json!({"apiVersion": "v1", "kind": "ConfigMap", "labelSelector": {"matchLabels": {"large": "yes"}}});
     let bindings = json!({"configVersion": "v1", "kubernetes": [binding]}).to_string();
     let mut source = plain("shop", "1.0.0", "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]")
         .with("hooks/bindings/quiet.yaml", &bindings)
@@ -102,11 +102,13 @@ async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
     // Each of the two bindings would fit alone.
     create("second").await;
     create("third").await;
-    assert!(stage.stalled("web", "BindingNotSynchronised").await.contains("limits.snapshotMemory, 1Mi"));
+    let over_limit = |it: &Value| it["status"].to_string().contains("limits.snapshotMemory, 1Mi");
+    stage.until("web", "over the limit", over_limit).await;
     assert!(stage.config_map("web-config").await.is_object());
     for name in ["second", "third"] {
         stage.send("DELETE", "api/v1", &format!("configmaps/{name}"), &json!({})).await.unwrap();
     }
+    stage.until("web", "within the limit", |it| !over_limit(it)).await;
     stage.ready("web").await;
     operator.stop().await;
 }

@@ -347,6 +347,67 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              pendingApproval:
+                description: The request that waits for an ApplicationApproval.
+                nullable: true
+                properties:
+                  id:
+                    description: Identifies the request, for `barbless approve --id`.
+                    type: string
+                  permissions:
+                    description: The permissions that it requests.
+                    items:
+                      properties:
+                        apiGroups:
+                          description: API groups; the core group is the empty string.
+                          items:
+                            type: string
+                          type: array
+                        cluster:
+                          description: Whether cluster-scoped kinds are included.
+                          type: boolean
+                        kinds:
+                          description: Kinds of objects.
+                          items:
+                            type: string
+                          type: array
+                        names:
+                          description: Object names. Defaults to all.
+                          items:
+                            type: string
+                          type: array
+                        namespaces:
+                          description: Namespaces. Defaults to that of the application.
+                          items:
+                            type: string
+                          type: array
+                        verbs:
+                          description: What may be done.
+                          items:
+                            enum:
+                            - watch
+                            - create
+                            - apply
+                            - patch
+                            - delete
+                            - validate
+                            - mutate
+                            - use
+                            type: string
+                          type: array
+                      required:
+                      - apiGroups
+                      - kinds
+                      - verbs
+                      type: object
+                    type: array
+                  version:
+                    description: Package version.
+                    type: string
+                required:
+                - id
+                - version
+                type: object
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -386,7 +447,9 @@ spec:
                     type: string
                   state:
                     default: ""
-                    description: One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+                    description: >-
+                      One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen,
+                      Suspended, Deleting.
                     type: string
                   tip:
                     default: ""
@@ -442,6 +505,119 @@ spec:
     storage: true
     subresources:
       status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/name: barbless
+    heritage: deckhouse
+  name: applicationapprovals.deckhouse.io
+spec:
+  group: deckhouse.io
+  names:
+    kind: ApplicationApproval
+    plural: applicationapprovals
+    singular: applicationapproval
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.packageName
+      name: Package
+      type: string
+    - jsonPath: .spec.packageRepositoryName
+      name: Repository
+      type: string
+    - jsonPath: .spec.namespaces
+      name: Namespaces
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Auto-generated derived type for ApplicationApprovalSpec via `CustomResource`
+        properties:
+          spec:
+            description: >-
+              Approves a package and its permissions for applications whose grant has
+              `asApproved`.
+            properties:
+              namespaces:
+                description: Namespaces in which the package may be installed; `*` is a wildcard.
+                items:
+                  type: string
+                minItems: 1
+                type: array
+              packageName:
+                description: Name of the package.
+                maxLength: 253
+                minLength: 1
+                type: string
+              packageRepositoryName:
+                description: Name of the PackageRepository, or `local`.
+                maxLength: 253
+                minLength: 1
+                type: string
+              permissions:
+                description: The most that a version may request, in the format of `package.yaml`.
+                items:
+                  properties:
+                    apiGroups:
+                      description: API groups; the core group is the empty string.
+                      items:
+                        type: string
+                      type: array
+                    cluster:
+                      description: Whether cluster-scoped kinds are included.
+                      type: boolean
+                    kinds:
+                      description: Kinds of objects.
+                      items:
+                        type: string
+                      type: array
+                    names:
+                      description: Object names. Defaults to all.
+                      items:
+                        type: string
+                      type: array
+                    namespaces:
+                      description: Namespaces. Defaults to that of the application.
+                      items:
+                        type: string
+                      type: array
+                    verbs:
+                      description: What may be done.
+                      items:
+                        enum:
+                        - watch
+                        - create
+                        - apply
+                        - patch
+                        - delete
+                        - validate
+                        - mutate
+                        - use
+                        type: string
+                      type: array
+                  required:
+                  - apiGroups
+                  - kinds
+                  - verbs
+                  type: object
+                type: array
+            required:
+            - namespaces
+            - packageName
+            - packageRepositoryName
+            type: object
+        required:
+        - spec
+        title: ApplicationApproval
+        type: object
+    served: true
+    storage: true
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -768,6 +944,47 @@ spec:
                 description: How often the registry is scanned.
                 pattern: ^(\d+h)?(\d+m)?(\d+s)?$
                 type: string
+              verify:
+                description: Requires a cosign signature for every bundle.
+                nullable: true
+                properties:
+                  keyless:
+                    description: Accepts Sigstore bundles with a certificate.
+                    nullable: true
+                    properties:
+                      identities:
+                        description: Identities that may sign.
+                        items:
+                          description: An OIDC identity.
+                          properties:
+                            issuer:
+                              description: URL of the OIDC issuer.
+                              minLength: 1
+                              type: string
+                            subject:
+                              description: Email address or URI in the certificate; `*` is a wildcard.
+                              minLength: 1
+                              type: string
+                          required:
+                          - issuer
+                          - subject
+                          type: object
+                        minItems: 1
+                        type: array
+                      trustedRoot:
+                        description: The content of Sigstore's `trusted_root.json`.
+                        type: string
+                    required:
+                    - identities
+                    - trustedRoot
+                    type: object
+                  publicKeys:
+                    description: Public keys, in PEM.
+                    items:
+                      type: string
+                    maxItems: 32
+                    type: array
+                type: object
             required:
             - registry
             type: object
@@ -1023,6 +1240,67 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              pendingApproval:
+                description: The request that waits for an ApplicationApproval.
+                nullable: true
+                properties:
+                  id:
+                    description: Identifies the request, for `barbless approve --id`.
+                    type: string
+                  permissions:
+                    description: The permissions that it requests.
+                    items:
+                      properties:
+                        apiGroups:
+                          description: API groups; the core group is the empty string.
+                          items:
+                            type: string
+                          type: array
+                        cluster:
+                          description: Whether cluster-scoped kinds are included.
+                          type: boolean
+                        kinds:
+                          description: Kinds of objects.
+                          items:
+                            type: string
+                          type: array
+                        names:
+                          description: Object names. Defaults to all.
+                          items:
+                            type: string
+                          type: array
+                        namespaces:
+                          description: Namespaces. Defaults to that of the application.
+                          items:
+                            type: string
+                          type: array
+                        verbs:
+                          description: What may be done.
+                          items:
+                            enum:
+                            - watch
+                            - create
+                            - apply
+                            - patch
+                            - delete
+                            - validate
+                            - mutate
+                            - use
+                            type: string
+                          type: array
+                      required:
+                      - apiGroups
+                      - kinds
+                      - verbs
+                      type: object
+                    type: array
+                  version:
+                    description: Package version.
+                    type: string
+                required:
+                - id
+                - version
+                type: object
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -1062,7 +1340,9 @@ spec:
                     type: string
                   state:
                     default: ""
-                    description: One of Pending, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+                    description: >-
+                      One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen,
+                      Suspended, Deleting.
                     type: string
                   tip:
                     default: ""

@@ -252,7 +252,8 @@ fn schemas_are_structural() {
         let version = &crd["spec"]["versions"][0];
         let name = crd["metadata"]["name"].as_str().unwrap_or_default();
         check(&version["schema"]["openAPIV3Schema"], name);
-        assert!(version["subresources"].get("status").is_some(), "{name}");
+        let has_status = version["schema"]["openAPIV3Schema"]["properties"].get("status").is_some();
+        assert_eq!(version["subresources"].get("status").is_some(), has_status, "{name}");
     }
 }
 
