@@ -33,6 +33,15 @@ pub struct Approval {
     pub permissions: Vec<Permission>,
 }
 
+impl Approval {
+    /// Whether it is about this package in this namespace, whatever its permissions.
+    #[must_use]
+    pub fn applies_to(&self, repository: &str, package: &str, namespace: &str) -> bool {
+        (self.package_repository_name == repository && self.package_name == package)
+            && self.namespaces.iter().any(|pattern| matches_glob(pattern, namespace))
+    }
+}
+
 /// The permissions that one version requests for one application.
 #[derive(Debug, Clone, Copy)]
 pub struct ApprovalRequest<'a> {
@@ -81,10 +90,7 @@ impl ApprovalRequest<'_> {
     #[must_use]
     pub fn changes(&self, approvals: &[Approval]) -> Option<Changes> {
         let Self { application, permissions, .. } = *self;
-        let applies = |it: &&Approval| {
-            (it.package_repository_name == self.repository && it.package_name == self.package)
-                && it.namespaces.iter().any(|pattern| matches_glob(pattern, application.namespace()))
-        };
+        let applies = |it: &&Approval| it.applies_to(self.repository, self.package, application.namespace());
         let words = |new, old| Vec::from_iter(added(application, new, old).iter().map(|it| describe(application, it)));
         let compared = approvals.iter().filter(applies).map(|it| Changes {
             is_first: false,

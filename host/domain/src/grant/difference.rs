@@ -95,11 +95,17 @@ pub fn describe(application: &ApplicationId, line: &Permission) -> String {
         let gvk = |kind: &String| Gvk { group: group.clone(), version: String::new(), kind: kind.clone() };
         line.kinds.iter().all(|kind| kinds::is_cluster_scoped(&gvk(kind)))
     });
-    match namespaces(application, line) {
+    let text = match namespaces(application, line) {
         places if line.cluster && (is_cluster_scoped || places.is_empty()) => format!("{text} in the whole cluster"),
         places if line.cluster => format!("{text} in {}, or in the whole cluster if not namespaced", enumerate(places)),
         places => format!("{text} in {}", enumerate(places)),
-    }
+    };
+    if can_escalate(line) { text + " (can escalate privileges)" } else { text }
+}
+
+fn can_escalate(line: &Permission) -> bool {
+    let gvk = |group: &String| Gvk { group: group.clone(), version: String::new(), kind: String::new() };
+    line.verbs.iter().any(|verb| *verb != Verb::Watch) && line.api_groups.iter().any(|it| kinds::gives_rights(&gvk(it)))
 }
 
 fn plural(kind: &str) -> String {

@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::SeenApplication;
+use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Configuration;
+use barbless_domain::grant::approval::Approval;
+use barbless_engine::reconciler::permission_approval::KnownApprovals;
 use futures::StreamExt as _;
 
 use crate::shared::Shared;
@@ -25,4 +29,12 @@ pub(super) async fn follow(shared: Arc<Shared>) {
             is_news
         });
     }
+}
+
+/// The approvals that concern one application, if they are known. Only a change of these needs to wake it.
+pub(super) fn of_application(known: &KnownApprovals, seen: &SeenApplication) -> Option<Vec<Approval>> {
+    let spec = &seen.application.spec;
+    let repository = spec.package_repository_name.as_deref().unwrap_or(LOCAL);
+    let all = known.as_ref()?.as_ref().ok()?;
+    Some(all.iter().filter(|it| it.applies_to(repository, &spec.package_name, seen.id.namespace())).cloned().collect())
 }

@@ -153,7 +153,7 @@ impl Supervisor {
     /// Tells the loop what happens, for as long as it is the right loop.
     async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust, bundles: &dyn Bundles) {
         let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
-        let mut approvals = self.shared.approvals.subscribe();
+        let (mut approvals, mut own_approvals) = (self.shared.approvals.subscribe(), None);
         let mut registry = bundles.registry(known.id.namespace());
         let mut paused = self.shared.modules().map_or_else(|| watch::channel(None).1, |modules| modules.paused());
         let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
@@ -174,10 +174,13 @@ impl Supervisor {
                     continue;
                 }
                 Ok(()) = approvals.changed(), if trusted.needs_approval() => {
-                    if handle.is_approval_revoked() {
-                        return;
+                    let own = super::approvals::of_application(&approvals.borrow_and_update(), &known);
+                    if own != std::mem::replace(&mut own_approvals, own.clone()) {
+                        if handle.is_approval_revoked() {
+                            return;
+                        }
+                        handle.send(Event::CatalogueChanged).await;
                     }
-                    handle.send(Event::CatalogueChanged).await;
                     continue;
                 }
                 Ok(()) = catalogue.changed() => {

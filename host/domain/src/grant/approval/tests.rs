@@ -66,6 +66,14 @@ fn permissions_are_described_in_plain_words() {
         ),
         ("apiGroups: [''], kinds: [Node], verbs: [patch], cluster: true", "change Nodes in the whole cluster"),
         (
+            "apiGroups: [rbac.authorization.k8s.io], kinds: [Role], verbs: [watch]",
+            "read Roles of rbac.authorization.k8s.io in shop",
+        ),
+        (
+            "apiGroups: [rbac.authorization.k8s.io], kinds: [Role], verbs: [create]",
+            "create Roles of rbac.authorization.k8s.io in shop (can escalate privileges)",
+        ),
+        (
             "apiGroups: [''], kinds: [Secret], verbs: [use], names: [a, '*-tls'], namespaces: [x, '*']",
             "use Secrets named a or *-tls in shop and x",
         ),

@@ -51,7 +51,7 @@ pub(super) async fn review(
         Ok(_) => {
             return Err(Report::new("RequestChanged", "the request has just changed").hint("run the command again"));
         }
-        Err(report) => json!({"unavailable": report.message}),
+        Err(report) => json!({"unavailable": report.message, "hint": report.hint}),
     };
     let mut document = json!({
         "namespace": application.namespace(), "name": application.name(), "id": id, "version": version,
@@ -106,7 +106,7 @@ fn text(document: &Value) -> String {
         .map(|it| format!("hook '{}': {}", text_of(&it["hook"]), text_of(&it["operation"])));
     let objects =
         list(&plan["objects"]).iter().map(|it| format!("{} {}", text_of(&it["change"]), text_of(&it["object"])));
-    let notes = [("problem", "incomplete"), ("unavailable", "not available")];
+    let notes = [("problem", "incomplete"), ("unavailable", "not available"), ("hint", "help")];
     let notes = notes.into_iter().filter_map(|(key, label)| Some(format!("{label}: {}", plan[key].as_str()?)));
     section("Plan:", operations.chain(objects).chain(notes).collect());
     lines.iter().map(|line| printable(line, false) + "\n").collect()
