@@ -396,6 +396,12 @@ pub struct Url {
     ),
     printcolumn(name = "UsedBy", type_ = "integer", json_path = ".status.usedByCount"),
     printcolumn(
+        name = "Verified",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type=='Verified')].status",
+        priority = "1"
+    ),
+    printcolumn(
         name = "TransitionTime",
         type_ = "date",
         json_path = ".status.conditions[?(@.type=='MetadataLoaded')].lastTransitionTime",

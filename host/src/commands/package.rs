@@ -90,7 +90,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
         false => VersionId::new(None, package, &tag.replace('_', "+"))?,
     };
     let (image, root) = Image::read(&registry, package, pin.map_or(Part::Tag(&id.tag()), Part::Manifest)).await?;
-    let bundle = checked(image, Some(&id)).await?;
+    let mut bundle = checked(image, Some(&id)).await?;
     if !args.unpack {
         let subject = digest(&bundle.image.manifest);
         let found = Box::pin(signature::find(&registry, package, &subject)).await;
@@ -102,7 +102,8 @@ async fn pull(args: &Pull) -> Result<(), Report> {
                 "only one manifest of the index is copied, without signatures of the index; sign with --recursive"
             );
         }
-        Layout(args.output.clone()).add(&id, &bundle.image, &found.signatures)?;
+        bundle.signatures = found.signatures;
+        Layout(args.output.clone()).add(&id, &bundle.image, &bundle.signatures)?;
     } else if fs::read_dir(&args.output).is_ok_and(|mut entries| entries.next().is_some()) {
         // A link in it could lead a file elsewhere.
         return Err(usage("the folder is not empty")
@@ -185,7 +186,10 @@ fn docker_config() -> Option<PathBuf> {
     Some(folder.join("config.json")).filter(|path| path.is_file())
 }
 
-fn tell(prefix: &str, Bundle { id, image, .. }: &Bundle) -> Result<(), Report> {
+fn tell(prefix: &str, Bundle { id, image, signatures, .. }: &Bundle) -> Result<(), Report> {
+    if !signatures.is_empty() {
+        output::tell(&format!("signatures copied: {}", signatures.len()));
+    }
     output::print(&format!("{prefix}{}:{}@{}\n", id.package(), id.tag(), digest(&image.manifest)))
 }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::difference::{added, describe, is_reviewable};
+use super::difference::{added, describe, is_reviewable, plural};
 use super::{Permission, matches_glob};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
@@ -116,8 +116,8 @@ impl ApprovalRequest<'_> {
         let (namespace, name) = (self.application.namespace(), self.application.name());
         let what = match is_first {
             true => format!(
-                "package {} is not approved for namespace {namespace}; version {version} requests",
-                self.package
+                "package {} of repository {} is not approved for namespace {namespace}; version {version} requests",
+                self.package, self.repository
             ),
             false => format!("version {version} requests more than is approved"),
         };
@@ -125,8 +125,23 @@ impl ApprovalRequest<'_> {
             true => format!("{what} no permissions"),
             false => format!("{what}: {}", summary(&added)),
         };
-        Err(Failure::new(AWAITING_APPROVAL, message)
-            .hint(format!("a cluster administrator can review it with `barbless approve {namespace}/{name}`")))
+        let hint = format!("a cluster administrator can review it with `barbless approve {namespace}/{name}`");
+        Err(Failure::new(AWAITING_APPROVAL, message).hint(match self.misspelt_kind(approvals) {
+            Some((written, kind)) => format!("an ApplicationApproval has the kind '{written}' for '{kind}'; {hint}"),
+            None => hint,
+        }))
+    }
+
+    /// A kind of an approval that is a requested one in another case or in the plural.
+    fn misspelt_kind<'a>(&'a self, approvals: &'a [Approval]) -> Option<(&'a String, &'a String)> {
+        let own =
+            approvals.iter().filter(|it| it.applies_to(self.repository, self.package, self.application.namespace()));
+        own.flat_map(|it| &it.permissions).flat_map(|it| &it.kinds).find_map(|written| {
+            let resembles = |kind: &&String| {
+                *kind != written && (written.eq_ignore_ascii_case(kind) || written.eq_ignore_ascii_case(&plural(kind)))
+            };
+            Some((written, self.permissions.iter().flat_map(|it| &it.kinds).find(resembles)?))
+        })
     }
 }
 

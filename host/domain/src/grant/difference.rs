@@ -108,7 +108,7 @@ fn can_escalate(line: &Permission) -> bool {
     line.verbs.iter().any(|verb| *verb != Verb::Watch) && line.api_groups.iter().any(|it| kinds::gives_rights(&gvk(it)))
 }
 
-fn plural(kind: &str) -> String {
+pub(super) fn plural(kind: &str) -> String {
     match kind.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o', 'u'])) {
         _ if kind == "*" => "all objects".to_owned(),
         Some(stem) => format!("{stem}ies"),

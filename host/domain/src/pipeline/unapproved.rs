@@ -1,10 +1,11 @@
-//! An update whose permissions are not approved. It waits at its `Load` task, and the installed version keeps running.
+//! An update whose permissions are not approved, or that is not verified. The installed version keeps running.
 //!
 //! A process that starts meanwhile has no package. It loads the installed version and starts its hooks, but applies
 //! nothing: the settings of the object are meant for the new version.
 
 use super::App;
 use super::task::{EnableAt, SwitchAt, Task};
+use crate::catalogue::signature::is_unverified;
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
@@ -31,14 +32,18 @@ impl App {
         }
         let (Task::Deploy { version } | Task::Load { version }) = task else { return false };
         self.facts.unapproved = (failure.reason == AWAITING_APPROVAL && !self.removing).then(|| failure.clone());
-        if self.facts.unapproved.is_none() {
+        let is_unapproved = self.facts.unapproved.is_some();
+        if is_unapproved {
+            self.facts.loaded = Condition::Unknown;
+        } else if self.removing || !is_unverified(failure) {
             return false;
         }
-        self.facts.loaded = Condition::Unknown;
         let is_due = !self.started && !self.facts.suspended && !self.facts.cannot_resume && self.suspension.is_none();
         let Some(installed) = self.facts.version.clone().filter(|it| is_due && it != version) else {
-            self.lifecycle.fail(failure.clone(), now);
-            return true;
+            if is_unapproved {
+                self.lifecycle.fail(failure.clone(), now);
+            }
+            return is_unapproved;
         };
         self.lifecycle.remove(|_| true);
         self.push(Task::Deploy { version: installed.clone() }, now);

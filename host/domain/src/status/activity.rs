@@ -39,7 +39,9 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     let reconciling = |reason: &str| Activity::Reconciling(reason.to_owned());
     let stalled = |reason: &str| Activity::Stalled(reason.to_owned());
     if app.is_removing() {
-        return if failure.is_some() && !waits { stalled("DeletionFailed") } else { reconciling("Deleting") };
+        // A cancelled task is from before the deletion.
+        let failed = failure.is_some() && head.is_some_and(|it| !it.cancelled);
+        return if failed && !waits { stalled("DeletionFailed") } else { reconciling("Deleting") };
     }
     if !app.unmet().is_empty() {
         return if facts.installed { stalled("Suspended") } else { reconciling("RequirementsUnmet") };

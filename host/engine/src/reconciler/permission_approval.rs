@@ -144,6 +144,9 @@ impl Handle {
         let operations = run.runs.iter().flat_map(|run| {
             run.operations.iter().map(|(operation, _)| json!({"hook": run.hook, "operation": operation.to_string()}))
         });
+        // A hook that runs for several bindings repeats its operations, because none is applied.
+        let mut seen = std::collections::BTreeSet::new();
+        let operations = operations.filter(|it| seen.insert(it.to_string()));
         run.failure.iter_mut().for_each(|it| context.instance.redactor.redact_failure(it));
         Ok(json!({
             "id": pending.id, "objects": Value::from_iter(objects), "operations": Value::from_iter(operations),

@@ -47,7 +47,10 @@ impl Problems {
             tracing::warn!(reason = failure.reason, error = failure.message, "scanning packages");
             self.count += 1;
             self.transient |= failure.retry_after_ms.is_some();
-            self.first.get_or_insert(failure);
+            // An unverified version has a condition of its own, and must not hide a problem that has none.
+            if self.first.as_ref().is_none_or(|first| is_unverified(first) && !is_unverified(&failure)) {
+                self.first = Some(failure);
+            }
         });
         noted.ok()
     }
@@ -280,4 +283,18 @@ pub fn is_name(tag: &str) -> bool {
 /// What a registry does not have is empty.
 pub(super) fn or_none<T: Default>(outcome: Result<T, Failure>) -> Result<T, Failure> {
     outcome.or_else(|failure| if failure.reason == NOT_FOUND { Ok(T::default()) } else { Err(failure) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unverified_version_does_not_hide_another_problem() {
+        let mut problems = Problems::default();
+        for reason in ["SignatureMissing", "TagMoved", "SignatureInvalid", "BundleTooLarge"] {
+            problems.note::<()>(Err(Failure::new(reason, "")));
+        }
+        assert_eq!((problems.count, problems.first.unwrap().reason.as_str()), (4, "TagMoved"));
+    }
 }

@@ -87,6 +87,16 @@ fn permissions_are_described_in_plain_words() {
 }
 
 #[test]
+fn a_misspelt_kind_in_an_approval_is_named() {
+    let of_kind = |kind: &str| permissions(&format!("[{{apiGroups: [''], kinds: [{kind}], verbs: [watch]}}]"));
+    for (written, is_named) in [("Secrets", true), ("secret", true), ("Service", false)] {
+        let approval = request(&web(), &of_kind(written)).approval();
+        let hint = request(&web(), &of_kind("Secret")).check("1.0.0", &[approval]).unwrap_err().hint.unwrap();
+        assert_eq!(hint.contains(&format!("the kind '{written}' for 'Secret'")), is_named, "{hint}");
+    }
+}
+
+#[test]
 fn a_request_too_large_to_review_is_refused() {
     let line = permissions(&format!("[{READ}]")).remove(0);
     let product = |groups, kinds| Permission {

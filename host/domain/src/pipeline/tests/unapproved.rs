@@ -5,10 +5,15 @@ use crate::grant::approval::AWAITING_APPROVAL;
 
 /// Version 1.0.0 is installed, and loading 2.0.0 has just failed.
 fn restarted() -> World {
+    let mut world = starting();
+    refuse_update(&mut world);
+    world
+}
+
+fn starting() -> World {
     let mut world = World { released: Some(released("d1", false)), ..World::new() };
     let recorded = crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
     world.send(Event::Observed(Desired { recorded, ..desired("2.0.0") }));
-    refuse_update(&mut world);
     world
 }
 
@@ -49,4 +54,26 @@ fn an_installed_version_that_cannot_start_does_not_block_the_update() {
     }
     world.fail("HookError");
     assert_waits_and_then_updates(world);
+}
+
+#[test]
+fn the_installed_version_listens_while_the_update_is_not_verified() {
+    let mut world = starting();
+    world.fail("SignatureMissing");
+    while !matches!(world.flying.values().next(), Some(Effect::Deploy { version, .. }) if version == "2.0.0") {
+        assert!(world.answer(), "the update is not fetched: {:?}", world.log);
+    }
+    world.fail("SignatureMissing");
+    assert!(world.app.is_listening() && world.app.loaded().is_some_and(|it| it.version == "1.0.0"));
+    assert!(world.flying.is_empty() && !world.log.iter().any(|it| it == "Render"), "{:?}", world.log);
+    assert!(world.app.status().summary.message.contains("SignatureMissing"));
+}
+
+#[test]
+fn a_deletion_that_cancels_a_retry_has_not_failed() {
+    let mut world = restarted();
+    refuse_update(&mut world);
+    world.send(Event::CatalogueChanged);
+    world.send(Event::Observed(Desired { deleting: true, ..desired("2.0.0") }));
+    assert_eq!(world.app.status().milestone().unwrap().reason, "Deleting");
 }

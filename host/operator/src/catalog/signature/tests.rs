@@ -112,7 +112,7 @@ async fn a_keyless_bundle_with_another_envelope_or_without_its_log_entry_fails()
 
 #[tokio::test]
 async fn one_signature_of_a_trusted_key_is_enough_and_an_attestation_is_none() {
-    for algorithm in [&rcgen::PKCS_ECDSA_P256_SHA256, &rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ED25519] {
+    for algorithm in [&rcgen::PKCS_ECDSA_P256_SHA256, &rcgen::PKCS_ECDSA_P384_SHA384] {
         let [ours, theirs] = [(); 2].map(|()| KeyPair::generate_for(algorithm).unwrap());
         let spec = json!({"publicKeys": [ours.public_key_pem()]});
         let others = [signed(&theirs, SIGN_PREDICATE), signed(&ours, "https://spdx.dev/Document"), json!("no bundle")];
@@ -122,6 +122,11 @@ async fn one_signature_of_a_trusted_key_is_enough_and_an_attestation_is_none() {
         assert_eq!(verify(&others.each_ref()).await, Err("SignatureInvalid".into()));
         let signer = verify(&[&others[0], &others[2], &signed(&ours, SIGN_PREDICATE)]).await;
         assert_eq!(signer, Ok(format!("{IMAGE} is signed by publicKeys[0]")));
+        let joined = json!({"publicKeys": [theirs.public_key_pem() + &ours.public_key_pem()]});
+        assert_eq!(
+            FakeRegistry::with(&[&signed(&ours, SIGN_PREDICATE)]).verify(&joined, IMAGE).await.ok(),
+            signer.ok()
+        );
     }
 }
 
@@ -129,9 +134,9 @@ async fn one_signature_of_a_trusted_key_is_enough_and_an_attestation_is_none() {
 async fn verification_fails_closed() {
     let key = KeyPair::generate().unwrap();
     let (good, spec) = (signed(&key, SIGN_PREDICATE), json!({"publicKeys": [key.public_key_pem()]}));
-    for spec in
-        [json!({}), json!({"publicKeys": [key.serialize_pem()]}), json!({"publicKeys": "x"}), keyless("{", ISSUER, "*")]
-    {
+    let ed25519 = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap().public_key_pem();
+    let keys = [json!([key.serialize_pem()]), json!("x"), json!([ed25519]), json!([key.public_key_pem(), " "])];
+    for spec in keys.map(|it| json!({"publicKeys": it})).into_iter().chain([json!({}), keyless("{", ISSUER, "*")]) {
         let failure = FakeRegistry::with(&[&good]).verify(&spec, IMAGE).await.unwrap_err();
         assert!(failure.reason == "BadVerification" && !failure.message.contains("PRIVATE"), "{failure:?}");
     }

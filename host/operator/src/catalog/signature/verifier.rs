@@ -30,10 +30,18 @@ fn bad(field: &str, why: &str) -> Failure {
     Failure::new(BAD_VERIFICATION, format!("spec.verify{field} of the PackageRepository: {why:.300}"))
 }
 
+/// The PEM blocks of one entry, and at least one item.
+fn split_keys(text: &str) -> impl Iterator<Item = &str> {
+    text.trim().split_inclusive("-----END PUBLIC KEY-----").chain(text.trim().is_empty().then_some(""))
+}
+
 fn keys_of(pem: &str) -> Result<Vec<VerificationKey>, Box<dyn std::error::Error>> {
     let der = DerPublicKey::from_pem(pem)?;
     let key = VerificationKey::from_spki(&der)?;
     crypto::algorithm(key.scheme())?;
+    if key.scheme() == SigningScheme::Ed25519 {
+        return Err("cosign signs with Ed25519ph, which ring cannot verify".into());
+    }
     // cosign 2 hashes with SHA-256, whatever the key.
     let with_sha256 = (key.scheme() == SigningScheme::EcdsaP384Sha384)
         .then(|| VerificationKey::from_spki_with_scheme(&der, SigningScheme::EcdsaP384Sha256));
@@ -44,10 +52,11 @@ impl Verifier {
     pub(in crate::catalog) fn new(verification: &Verification) -> Result<Self, Failure> {
         crypto::install();
         let mut keys = Vec::new();
-        for (index, pem) in verification.public_keys.iter().enumerate() {
+        let entries = verification.public_keys.iter().enumerate();
+        for (index, pem) in entries.flat_map(|(index, text)| split_keys(text).map(move |pem| (index, pem))) {
             // The error could quote a private key that was pasted by mistake.
             let read = keys_of(pem).map_err(|_| {
-                bad(&format!(".publicKeys[{index}]"), "it is not an ECDSA (P-256, P-384), RSA or Ed25519 public key")
+                bad(&format!(".publicKeys[{index}]"), "it is not an ECDSA (P-256, P-384) or RSA public key")
                     .hint("use the content of cosign.pub, from BEGIN PUBLIC KEY to END PUBLIC KEY")
             })?;
             keys.extend(read.into_iter().map(|key| (index, key)));
@@ -91,7 +100,7 @@ impl Verifier {
         Err(match &found.problem {
             Some(problem) => Failure { message: format!("reading signatures: {}", problem.message), ..problem.clone() },
             None if objections.is_empty() => Failure::new(SIGNATURE_MISSING, format!("{digest} is not signed"))
-                .hint("sign it with `cosign sign`, then scan the repository again"),
+                .hint("sign it with `cosign sign`, then `kubectl annotate --overwrite packagerepository NAME packages.deckhouse.io/scan=$RANDOM`"),
             None => {
                 let why = Vec::from_iter(objections).join("; ");
                 Failure::new(SIGNATURE_INVALID, format!("{digest} has no trusted signature: {why:.1000}"))
