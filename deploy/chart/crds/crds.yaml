@@ -711,6 +711,10 @@ spec:
     - jsonPath: .status.usedByCount
       name: UsedBy
       type: integer
+    - jsonPath: .status.conditions[?(@.type=='Verified')].status
+      name: Verified
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=='MetadataLoaded')].lastTransitionTime
       name: TransitionTime
       priority: 1
