@@ -8,6 +8,7 @@ pub mod files;
 pub mod flags;
 pub mod format;
 pub mod health;
+mod kubeconfig;
 pub mod metrics;
 pub mod nodes;
 pub mod process;

@@ -8,6 +8,7 @@ use barbless_sandbox::{Compiler, Config, Sandbox};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
 
+use crate::kubeconfig;
 use crate::report::{Exit, Report};
 
 /// A sandbox whose compiler is this program again, as a child with nothing but its standard streams.
@@ -63,7 +64,7 @@ pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(
             let report = if path.exists() { bad_kubeconfig(&error) } else { missing().exit(Exit::NotFound) };
             report.at(path.display().to_string())
         }),
-        None => Kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
+        None => kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
     };
     let is_named =
         path.is_some() || context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty());
@@ -71,8 +72,14 @@ pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(
         Ok(kubeconfig) => {
             let context = context.map(str::to_owned).or_else(|| kubeconfig.current_context.clone());
             let options = KubeConfigOptions { context: context.clone(), ..KubeConfigOptions::default() };
+            let context = context.unwrap_or_default();
+            let proxy = kubeconfig::proxy_url(&kubeconfig, &context);
             let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
-            (config.map_err(|error| bad_kubeconfig(&error))?, context.unwrap_or_default())
+            let mut config = config.map_err(|error| bad_kubeconfig(&error))?;
+            let proxy = proxy.or_else(|| kubeconfig::proxy_of_environment(&config.cluster_url));
+            config.proxy_url = proxy.map(|it| it.parse()).transpose().map_err(|error| bad_kubeconfig(&error))?;
+            kubeconfig::trim_token_file(&mut config.auth_info);
+            (config, context)
         }
         Err(report) if is_named => return Err(report),
         Err(report) => (kube::Config::incluster().map_err(|_| report)?, "in-cluster".to_owned()),

@@ -1,0 +1,76 @@
+//! Reads a kubeconfig as kubectl does, where the client library differs.
+
+use axum::http::Uri;
+use hyper_util::client::proxy::matcher::Matcher;
+use kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
+
+/// The files of `KUBECONFIG` without those that are absent, or else the user's.
+pub(crate) fn read() -> Result<Kubeconfig, KubeconfigError> {
+    let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    let paths = Vec::from_iter(std::env::split_paths(&list).filter(|path| path.try_exists().unwrap_or(true)));
+    match paths.is_empty() {
+        true => Kubeconfig::read(),
+        false => paths.iter().try_fold(Kubeconfig::default(), |all, path| all.merge(Kubeconfig::read_from(path)?)),
+    }
+}
+
+/// `proxy-url` of the cluster of a context.
+pub(crate) fn proxy_url(kubeconfig: &Kubeconfig, context: &str) -> Option<String> {
+    let name = &kubeconfig.contexts.iter().find(|it| it.name == context)?.context.as_ref()?.cluster;
+    let cluster = kubeconfig.clusters.iter().find(|it| it.name == *name)?.cluster.as_ref()?;
+    cluster.proxy_url.clone().filter(|it| !it.is_empty())
+}
+
+/// The proxy that the environment names for a server. The library matches `NO_PROXY` against the proxy instead.
+pub(crate) fn proxy_of_environment(server: &Uri) -> Option<String> {
+    let variable =
+        |names: [&str; 2]| names.into_iter().find_map(|it| std::env::var(it).ok().filter(|it| !it.is_empty()));
+    let proxy = variable(["HTTPS_PROXY", "https_proxy"])?;
+    is_proxied(server, &variable(["NO_PROXY", "no_proxy"]).unwrap_or_default())
+        .then(|| if proxy.contains("://") { proxy } else { format!("http://{proxy}") })
+}
+
+fn is_proxied(server: &Uri, no_proxy: &str) -> bool {
+    // The matcher knows neither ports nor `*.`, and its `*` leaves out addresses.
+    let port = format!(":{}", server.port_u16().unwrap_or(443));
+    let entries = no_proxy.split(',').map(str::trim).map(|it| match it.strip_suffix(&port).unwrap_or(it) {
+        "*" => "*,0.0.0.0/0,::/0",
+        entry => entry.trim_start_matches('*').trim_matches(['[', ']']),
+    });
+    let excluded = Vec::from_iter(entries.chain(["localhost", "127.0.0.0/8", "::1"])).join(",");
+    Matcher::builder().https("http://proxy").no(excluded).build().intercept(server).is_some()
+}
+
+/// The library rereads a token file but does not trim it. So one with white space is read once, here.
+pub(crate) fn trim_token_file(user: &mut AuthInfo) {
+    let text = user.token_file.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
+    if let Some(text) = text.filter(|it| it.trim() != it) {
+        (user.token, user.token_file) = (Some(text.trim().into()), None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_proxy_is_matched_against_the_server() {
+        for (server, no_proxy, expected) in [
+            ("https://api.example.com", "", true),
+            ("https://api.example.com", "other.com,ple.com,", true),
+            ("https://api.example.com", "a, example.com", false),
+            ("https://api.example.com", "*.example.com", false),
+            ("https://api.example.com:6443", "api.example.com:6443", false),
+            ("https://api.example.com:6443", "api.example.com:443", true),
+            ("https://10.1.2.3:6443", "10.0.0.0/8", false),
+            ("https://10.1.2.3:6443", "10.2.0.0/16", true),
+            ("https://10.1.2.3:6443", "*", false),
+            ("https://[fd00::1]:6443", "[fd00::1]:6443", false),
+            ("https://127.0.0.1:6443", "", false),
+            ("https://localhost", "", false),
+            ("http://api.example.com", "", false),
+        ] {
+            assert_eq!(is_proxied(&server.parse().unwrap(), no_proxy), expected, "{server} {no_proxy}");
+        }
+    }
+}
