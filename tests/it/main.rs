@@ -9,6 +9,7 @@ mod charts;
 mod cli;
 mod compat;
 mod completions;
+mod connections;
 mod deckhouse;
 mod fixtures;
 mod health;

@@ -39,7 +39,7 @@ const OTHER_WORDS: &[&str] = &[
     // Keys of the template context, headings and other names.
     "Digests Enabled Images Instance Name Package Platform Registry Settings Version CRDs Cluster Deckhouse Default Events \
      Helm Help Kind Kubernetes KubernetesVersion Next Notes PlatformVersion Static StoredPatch Threads Unspecified \
-     Upgrade Wire Ki Mi Gi Unnamed String",
+     Upgrade Wire Ki Mi Gi Unnamed String Username",
     // Types of binding contexts in shell-operator.
     "Group Schedule Synchronization",
 ];

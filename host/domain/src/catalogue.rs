@@ -12,6 +12,7 @@ use crate::identity::dns_label;
 
 pub mod metadata;
 pub mod repository;
+pub mod retry;
 pub mod signature;
 pub mod usage;
 

@@ -68,7 +68,7 @@ pub struct Pull {
 /// How a registry is reached.
 #[derive(Debug, Args)]
 pub struct Login {
-    /// Registry username. Default: the credentials in config.json in $DOCKER_CONFIG or ~/.docker.
+    /// Registry username. Default: the credentials or the credential helper in config.json in $DOCKER_CONFIG or ~/.docker.
     #[arg(short, long, requires = "password_stdin")]
     pub username: Option<String>,
     /// Read the password from standard input.

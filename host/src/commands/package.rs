@@ -1,8 +1,10 @@
 //! `barbless package build`, `push` and `pull`. Each prints one line for a bundle: its name and its digest.
 
+mod credentials;
+
 use std::fs;
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
@@ -49,7 +51,7 @@ async fn publish(args: &Push) -> Result<(), Report> {
             usage(&format!("{channel:?} is not a valid channel name")).hint("for example stable or early-access")
         );
     }
-    let registry = connect(&args.registry, &args.login)?;
+    let registry = Registry::for_push(access(&args.registry, &args.login)?)?;
     let send = async |bundle: Bundle| {
         if VersionId::discovered(LOCAL, bundle.id.package(), &bundle.id.tag()).is_none() {
             tracing::warn!(tag = bundle.id.tag(), "scans find only versions of the form vMAJOR.MINOR.PATCH");
@@ -84,7 +86,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
         return Err(usage("the reference is not HOST/PATH/PACKAGE:VERSION")
             .hint("for example registry.example.com/packages/shop:v1.2.3"));
     };
-    let registry = connect(address, &args.login)?;
+    let registry = Registry::new(access(address, &args.login)?)?;
     let id = match scan::is_name(tag) {
         true => scan::channel(&registry, package, tag).await?,
         false => VersionId::new(None, package, &tag.replace('_', "+"))?,
@@ -162,28 +164,20 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
     })
 }
 
-fn connect(address: &str, login: &Login) -> Result<Registry, Report> {
+fn access(address: &str, login: &Login) -> Result<Access, Report> {
     let access =
         Access::to(address.trim_start_matches("oci://")).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
     let ca = login.ca_file.as_ref().map(|path| read_file(path, DOCUMENT_BYTES)).transpose()?.unwrap_or_default();
-    let credentials = match (&login.username, docker_config()) {
-        (Some(user), _) => {
+    let credentials = match &login.username {
+        Some(user) => {
             let password = std::io::read_to_string(std::io::stdin().take(DOCUMENT_BYTES));
             let password = password.map_err(|error| usage(&format!("reading the password: {error}")))?;
             Some(Credentials { user: user.clone(), password: password.trim_end_matches(['\r', '\n']).to_owned() })
         }
-        (None, Some(path)) => Credentials::from_docker_config(&read_file(&path, DOCUMENT_BYTES)?, &access.host)
-            .map_err(|failure| Report::from(failure).at(path.display().to_string()))?,
-        (None, None) => None,
+        None => credentials::of_docker(&access.host)?,
     };
     let ca = String::from_utf8_lossy(&ca).into_owned();
-    Ok(Registry::new(Access { plain_http: login.plain_http, ca, credentials, ..access })?)
-}
-
-fn docker_config() -> Option<PathBuf> {
-    let folder =
-        std::env::var_os("DOCKER_CONFIG").map(PathBuf::from).or_else(|| Some(std::env::home_dir()?.join(".docker")))?;
-    Some(folder.join("config.json")).filter(|path| path.is_file())
+    Ok(Access { plain_http: login.plain_http, ca, credentials, ..access })
 }
 
 fn tell(prefix: &str, Bundle { id, image, signatures, .. }: &Bundle) -> Result<(), Report> {

@@ -5,13 +5,9 @@ use barbless_domain::catalogue::metadata::CHANGELOG;
 use barbless_domain::event::Failure;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{MANIFEST, PackageSource};
-use barbless_engine::report::chain;
-use oci_client::client::{Certificate, CertificateEncoding, ClientConfig, ClientProtocol};
-use oci_client::secrets::RegistryAuth;
-use oci_client::{Client, Reference, RegistryOperation};
 
 use super::image::{Image, Part, Store as _, digest};
-use super::registry::{Registry, SILENCE};
+use super::registry::Registry;
 use super::scan::or_none;
 use super::signature::{Signature, transfer};
 
@@ -61,37 +57,12 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     images.extend([(package, tag.as_str(), image), (&releases, &tag, &release)]);
     images.extend(channels.iter().map(|channel| (releases.as_str(), channel.as_str(), &release)));
     images.push(("", package, &marker));
-    upload(registry, &images).await.map_err(|error| {
-        Failure::new("PushFailed", format!("pushing {package}:{tag}: {:.1000}", chain(&*error)))
-            .hint("check that the credentials may push to this path and below it")
-    })
-}
-
-async fn upload(registry: &Registry, images: &[(&str, &str, &Image)]) -> Result<(), Box<dyn std::error::Error>> {
-    let access = &registry.access;
-    let ca = (!access.ca.is_empty())
-        .then(|| Certificate { encoding: CertificateEncoding::Pem, data: access.ca.clone().into_bytes() });
-    let client = Client::try_from(ClientConfig {
-        protocol: if access.plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
-        extra_root_certificates: ca.into_iter().collect(),
-        connect_timeout: Some(SILENCE),
-        // The time includes the upload of a chunk of 4 MiB.
-        read_timeout: Some(SILENCE * 10),
-        ..ClientConfig::default()
-    })?;
-    let auth =
-        access.credentials.clone().map_or(RegistryAuth::Anonymous, |it| RegistryAuth::Basic(it.user, it.password));
-    for &(path, tag, image) in images {
-        let named = if tag.contains(':') { Reference::with_digest } else { Reference::with_tag };
-        let reference = named(access.host.clone(), registry.repository(path), tag.to_owned());
-        client.auth(&reference, &auth, RegistryOperation::Push).await?;
-        for blob in &image.blobs {
-            let digest = digest(blob);
-            if !client.blob_exists(&reference, &digest).await.unwrap_or(false) {
-                client.push_blob(&reference, blob.clone(), &digest).await?;
-            }
-        }
-        client.push_manifest_raw(&reference, image.manifest.clone(), image.media_type.parse()?).await?;
+    for (path, name, image) in images {
+        Box::pin(registry.upload(path, name, image)).await.map_err(|failure| Failure {
+            reason: "PushFailed".to_owned(),
+            message: format!("pushing {package}:{tag}: {}", failure.message),
+            ..failure
+        })?;
     }
     Ok(())
 }

@@ -1,27 +1,32 @@
-//! Reads from an OCI registry that may be hostile: every answer is bounded in bytes and time, and every address that the
+//! A client of an OCI registry that may be hostile: every answer is bounded in bytes and time, and every address that the
 //! registry names is checked. Why this is not `oci-client`: docs/internals/decisions/0012-registries-are-not-trusted.md.
+
+mod tls;
+mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
 use barbless_domain::catalogue::repository::{Access, Credentials};
+use barbless_domain::catalogue::retry::{self, Next};
 use barbless_domain::event::Failure;
 use barbless_engine::report::chain;
 use oci_client::manifest::{
     IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
 };
-use reqwest::{Response, StatusCode, Url, header};
+use reqwest::{Method, Response, StatusCode, Url, header};
 use serde::Deserialize;
+use tokio::time::Instant;
 
-use super::image::{DOCUMENT_BYTES, Part, Store};
+use super::image::{DOCUMENT_BYTES, Part, Store, digest};
 use super::locked;
 use super::reach::{Reach, literal};
 
 /// Reason of the failure for what a registry does not have.
 pub const NOT_FOUND: &str = "VersionNotFound";
 /// For a connection, and between two pieces of an answer.
-pub(super) const SILENCE: Duration = Duration::from_secs(30);
+const SILENCE: Duration = Duration::from_secs(30);
 /// For all of an answer, beside [`SILENCE`], so that a trickle ends too.
 const BYTES_PER_SECOND_MIN: u64 = 128 * 1024;
 /// Before the next attempt when a registry is down; the back-off of an application would grow to hours.
@@ -43,6 +48,23 @@ pub struct Registry {
     client: reqwest::Client,
     /// What the last challenge for each path was answered with.
     logins: Mutex<BTreeMap<String, Login>>,
+    /// What tokens are requested for.
+    actions: &'static str,
+    /// The registry has asked for no requests before this.
+    paused_until: Mutex<Option<Instant>>,
+}
+
+struct Request<'a> {
+    method: Method,
+    url: &'a Url,
+    /// Media type and body.
+    content: Option<(&'a str, &'a [u8])>,
+}
+
+impl<'a> Request<'a> {
+    const fn get(url: &'a Url) -> Self {
+        Self { method: Method::GET, url, content: None }
+    }
 }
 
 #[derive(Clone)]
@@ -54,6 +76,20 @@ enum Login {
 impl Registry {
     /// Blocks while the certificates of the system are read.
     pub fn new(access: Access) -> Result<Self, Failure> {
+        Self::with(access, "pull", |builder| builder.read_timeout(SILENCE))
+    }
+
+    /// Its reads use a token for pushing too: with any other, some registries deny a repository that does not exist yet.
+    pub fn for_push(access: Access) -> Result<Self, Failure> {
+        // A read timeout would include the upload.
+        Self::with(access, "pull,push", |builder| builder.connect_timeout(SILENCE))
+    }
+
+    fn with(
+        access: Access,
+        actions: &'static str,
+        timeouts: fn(reqwest::ClientBuilder) -> reqwest::ClientBuilder,
+    ) -> Result<Self, Failure> {
         // It fails if there is one already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let scheme = if access.plain_http { "http" } else { "https" };
@@ -64,21 +100,30 @@ impl Registry {
             Failure::new("BadCertificate", "the registry CA is not a PEM certificate")
                 .hint("use the PEM block from BEGIN CERTIFICATE to END CERTIFICATE, not base64-encoded")
         };
-        let roots = reqwest::Certificate::from_pem_bundle(access.ca.as_bytes()).ok();
-        let roots = roots.filter(|roots| roots.is_empty() == access.ca.is_empty()).ok_or_else(bad_ca)?;
         let reach = Reach::new(base.clone());
         let builder = || {
-            let builder = reqwest::Client::builder()
+            let builder = timeouts(reqwest::Client::builder())
                 .user_agent(concat!("barbless/", env!("CARGO_PKG_VERSION")))
                 .redirect(reqwest::redirect::Policy::none())
-                .dns_resolver(reach.clone())
-                .read_timeout(SILENCE);
+                .dns_resolver(reach.clone());
             if literal(&base).is_some_and(|it| it.is_loopback()) { builder.no_proxy() } else { builder }
         };
-        // The first fails on a system without certificates, where plain HTTP must still work.
-        let client =
-            builder().tls_certs_merge(roots.clone()).build().or_else(|_| builder().tls_certs_only(roots).build());
-        Ok(Self { client: client.map_err(|_| bad_ca())?, access, base, reach, logins: Mutex::default() })
+        let client = match access.ca.is_empty() {
+            // The first fails on a system without certificates, where plain HTTP must still work.
+            true => builder().build().or_else(|_| builder().tls_certs_only([]).build()),
+            false => builder().tls_backend_preconfigured(tls::trusting(&access.ca).ok_or_else(bad_ca)?).build(),
+        };
+        let (logins, paused_until) = Default::default();
+        Ok(Self { client: client.map_err(|_| bad_ca())?, access, base, reach, logins, actions, paused_until })
+    }
+
+    /// Whether a tag names this manifest. It tries HEAD first, which registries do not count as a pull.
+    pub(super) async fn has_digest(&self, path: &str, tag: &str, expected: &str) -> Result<bool, Failure> {
+        let url = self.url(path, &format!("manifests/{tag}"));
+        let head = Request { method: Method::HEAD, ..Request::get(&url) };
+        let answer = within(SILENCE * 2, &url, self.send(path, &head)).await?;
+        let named = answer.headers().get("docker-content-digest").filter(|_| answer.status() == StatusCode::OK);
+        Ok(named.is_some_and(|it| it == expected) || digest(&self.read(path, Part::Tag(tag)).await?) == expected)
     }
 
     /// The name of the repository at a path below the root; the root itself for an empty one.
@@ -124,20 +169,7 @@ impl Registry {
     /// The body of an answer, and the link to its next page.
     async fn get(&self, path: &str, url: &Url, most: u64) -> Result<(Vec<u8>, Option<Url>), Failure> {
         let exchange = async {
-            let login = locked(&self.logins).get(path).cloned();
-            let mut answer = self.follow(url, login.as_ref()).await?;
-            // A challenge of a host that the registry redirected to gets no credentials.
-            if answer.status() == StatusCode::UNAUTHORIZED
-                && answer.url().origin() == self.base.origin()
-                && let Some(login) = self.log_in(path, &text(&answer, header::WWW_AUTHENTICATE)).await?
-            {
-                answer = self.follow(url, Some(&login)).await?;
-                let mut logins = locked(&self.logins);
-                if logins.len() >= TOKENS {
-                    logins.clear();
-                }
-                logins.insert(path.to_owned(), login);
-            }
+            let answer = self.send(path, &Request::get(url)).await?;
             let links = text(&answer, header::LINK);
             let next = links
                 .split('<')
@@ -146,9 +178,46 @@ impl Registry {
             let next = next.and_then(|(link, _)| url.join(link).ok());
             Ok((body(answer, most).await?, next))
         };
-        let patience = SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN);
-        let late = |_| Err(unavailable(url, &format!("no complete response within {patience:?}")));
-        tokio::time::timeout(patience, Box::pin(exchange)).await.unwrap_or_else(late)
+        within(SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN), url, exchange).await
+    }
+
+    /// Sends a request, and again with a login if the registry asks for one.
+    async fn send(&self, path: &str, request: &Request<'_>) -> Result<Response, Failure> {
+        // Another host, named by a redirect or as the location of an upload, gets no credentials.
+        let is_own = |url: &Url| url.origin() == self.base.origin();
+        let login = locked(&self.logins).get(path).cloned().filter(|_| is_own(request.url));
+        let mut answer = self.retrying(request, login.as_ref()).await?;
+        if answer.status() == StatusCode::UNAUTHORIZED
+            && is_own(request.url)
+            && is_own(answer.url())
+            && let Some(login) = self.log_in(path, &text(&answer, header::WWW_AUTHENTICATE)).await?
+        {
+            answer = self.retrying(request, Some(&login)).await?;
+            let mut logins = locked(&self.logins);
+            if logins.len() >= TOKENS {
+                logins.clear();
+            }
+            logins.insert(path.to_owned(), login);
+        }
+        Ok(answer)
+    }
+
+    async fn retrying(&self, request: &Request<'_>, login: Option<&Login>) -> Result<Response, Failure> {
+        let mut retries = 0;
+        loop {
+            let left = locked(&self.paused_until).and_then(|until| until.checked_duration_since(Instant::now()));
+            if let Some(left) = left {
+                return Err(rate_limited(request.url, left));
+            }
+            let answer = Box::pin(self.follow(request, login)).await?;
+            let retry_after = text(&answer, header::RETRY_AFTER);
+            match retry::next(answer.status().as_u16(), &retry_after, retries, jiff::Timestamp::now()) {
+                Next::Retry(wait) => tokio::time::sleep(wait).await,
+                Next::Pause(pause) => *locked(&self.paused_until) = Some(Instant::now() + pause),
+                _ => return Ok(answer),
+            }
+            retries += 1;
+        }
     }
 
     /// Answers a challenge.
@@ -169,8 +238,8 @@ impl Registry {
         realm
             .query_pairs_mut()
             .extend_pairs(parameter("service").map(|service| ("service", service)))
-            .append_pair("scope", &format!("repository:{}:pull", self.repository(path)));
-        let answer = body(self.follow(&realm, basic.as_ref()).await?, TOKEN_BYTES).await;
+            .append_pair("scope", &format!("repository:{}:{}", self.repository(path), self.actions));
+        let answer = body(self.retrying(&Request::get(&realm), basic.as_ref()).await?, TOKEN_BYTES).await;
         // A missing token service must not look like a missing package.
         let answer =
             answer.map_err(|it| if it.reason == NOT_FOUND { odd(&realm, "there is no token service") } else { it })?;
@@ -180,7 +249,8 @@ impl Registry {
     }
 
     /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
-    async fn follow(&self, first: &Url, login: Option<&Login>) -> Result<Response, Failure> {
+    async fn follow(&self, request: &Request<'_>, login: Option<&Login>) -> Result<Response, Failure> {
+        let Request { ref method, url: first, content } = *request;
         let accepted = [
             OCI_IMAGE_MEDIA_TYPE,
             OCI_IMAGE_INDEX_MEDIA_TYPE,
@@ -195,7 +265,12 @@ impl Registry {
                 return Err(Failure::new("RedirectRefused", message)
                     .hint("check the storage and token settings of the registry"));
             }
-            let request = self.client.get(url.clone()).header(header::ACCEPT, accepted.join(", "));
+            let request = self.client.request(method.clone(), url.clone()).header(header::ACCEPT, accepted.join(", "));
+            let request = match content {
+                Some((media_type, bytes)) => request.header(header::CONTENT_TYPE, media_type).body(bytes.to_vec()),
+                None if *method == Method::POST => request.header(header::CONTENT_LENGTH, 0),
+                None => request,
+            };
             let request = match login.filter(|_| url.origin() == first.origin()) {
                 Some(Login::Basic(Credentials { user, password })) => request.basic_auth(user, Some(password)),
                 Some(Login::Bearer(token)) => request.bearer_auth(token),
@@ -259,6 +334,21 @@ fn unavailable(url: &Url, why: &str) -> Failure {
         retry_after_ms: Some(RETRY_MS),
         ..failure.hint("check that the registry is up, and its address, scheme and CA; without TLS, barbless package needs --plain-http")
     }
+}
+
+fn rate_limited(url: &Url, left: Duration) -> Failure {
+    let failure = unavailable(url, "the registry has asked for a pause in requests (429 or Retry-After)");
+    let hint = format!("retry in {} minutes; logging in often raises a rate limit", left.as_secs().div_ceil(60));
+    Failure { retry_after_ms: Some(left.as_millis() as u64 + 1), ..failure.hint(hint) }
+}
+
+async fn within<T>(
+    patience: Duration,
+    url: &Url,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let late = |_| Err(unavailable(url, &format!("no complete response within {patience:?}")));
+    tokio::time::timeout(patience, Box::pin(work)).await.unwrap_or_else(late)
 }
 
 fn odd(url: &Url, why: &str) -> Failure {

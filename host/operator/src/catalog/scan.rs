@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use super::controller::Reflector;
 use super::folders::Place;
-use super::image::{Image, Part, Store as _, digest};
+use super::image::{Image, Part, digest};
 use super::push::{VERSION_FILE, release_path};
 use super::registry::{NOT_FOUND, Registry};
 use super::{Remote, about, api_failure};
@@ -142,7 +142,7 @@ impl Scanner {
                 remote.verify(registry, id.package(), [pin, &digest(&manifest)]).await
             };
             self.report_verification(id, verified.boxed().await, had_verification).await?;
-            if digest(&registry.read(id.package(), Part::Tag(&tag)).await?) == pin {
+            if registry.has_digest(id.package(), &tag, pin).boxed().await? {
                 return Ok(());
             }
             let hint = format!(

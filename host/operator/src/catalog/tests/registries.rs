@@ -166,3 +166,110 @@ async fn a_page_of_tags_has_at_most_4_mib() {
     let message = registry.tags("p", 1, |_| true).await.unwrap_err().message;
     assert!(message.contains("exceeds 4194304 bytes"), "{message}");
 }
+
+#[tokio::test]
+async fn a_busy_registry_is_retried_and_a_rate_limit_stops_all_requests() {
+    let heard = Arc::new(Mutex::new(Vec::new()));
+    let log = Arc::clone(&heard);
+    let host = serve(move |uri, _| {
+        let mut log = log.lock().unwrap();
+        log.push(uri.rsplit('/').next().unwrap().to_owned());
+        match log.len() {
+            1 => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+            3 => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "3600")]).into_response(),
+            _ => "{}".into_response(),
+        }
+    })
+    .await;
+    let registry = client(&host);
+    assert_eq!(registry.read("p", Part::Tag("a")).await.unwrap(), b"{}");
+    for tag in ["b", "c"] {
+        let failure = registry.read("p", Part::Tag(tag)).await.unwrap_err();
+        assert!(failure.message.contains("pause") && failure.retry_after_ms > Some(3_000_000), "{failure:?}");
+    }
+    assert_eq!(*heard.lock().unwrap(), ["a", "a", "b"]);
+}
+
+#[tokio::test]
+async fn a_tag_is_downloaded_only_if_head_does_not_confirm_its_digest() {
+    // The header of `named` differs from its body, which shows which of them was used.
+    let host = serve(|uri, _| match uri.ends_with("named") {
+        true => ([("docker-content-digest", digest(b"header"))], "body").into_response(),
+        false => "body".into_response(),
+    })
+    .await;
+    for (tag, content, expected) in [("named", "header", true), ("bare", "body", true), ("named", "other", false)] {
+        assert_eq!(client(&host).has_digest("p", tag, &digest(content.as_bytes())).await, Ok(expected));
+    }
+}
+
+#[tokio::test]
+async fn a_first_push_uses_push_tokens_and_keeps_them_from_the_storage_host() {
+    let uploads = Arc::new(Mutex::new(Vec::new()));
+    let log = Arc::clone(&uploads);
+    let other = serve(move |uri, login| match uri.starts_with("/token") {
+        true => json!({"token": if uri.ends_with("push") { "t" } else { "none" }}).to_string().into_response(),
+        false => {
+            log.lock().unwrap().push((uri.starts_with("/store?id=1&digest=sha256"), login.to_owned()));
+            StatusCode::CREATED.into_response()
+        }
+    })
+    .await;
+    let host = serve(move |uri, login| match uri {
+        _ if login != "Bearer t" => challenge(&format!("http://{other}/token")),
+        _ if uri.ends_with("/uploads/") => {
+            (StatusCode::ACCEPTED, [("location", format!("http://{other}/store?id=1"))]).into_response()
+        }
+        _ if uri.ends_with("/manifests/new") => StatusCode::CREATED.into_response(),
+        _ => (StatusCode::NOT_FOUND, r#"{"errors": [{"message": "no such project"}]}"#).into_response(),
+    })
+    .await;
+    let (registry, image) =
+        (Registry::for_push(client(&host).access).unwrap(), Image::of(&source("p", "1.0.0")).unwrap());
+    assert_eq!(registry.read("p", Part::Tag("old")).await.unwrap_err().reason, "VersionNotFound");
+    registry.upload("p", "new", &image).await.unwrap();
+    assert_eq!(*uploads.lock().unwrap(), [(true, String::new()), (true, String::new())]);
+    let failure = registry.upload("p", "old", &image).await.unwrap_err();
+    assert!(failure.message.ends_with("404 Not Found: no such project"), "{failure:?}");
+    assert!(failure.hint.unwrap().contains("HOST/PROJECT/PATH"));
+}
+
+#[tokio::test]
+async fn a_self_signed_ca_certificate_is_trusted_only_as_given_and_for_its_name_and_dates() {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    let certificate = |name: &str, last_year| {
+        let (mut parameters, key) =
+            (rcgen::CertificateParams::new([name.to_owned()]).unwrap(), rcgen::KeyPair::generate().unwrap());
+        parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        parameters.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        (parameters.self_signed(&key).unwrap(), key)
+    };
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    for (name, last_year, is_given, expected) in [
+        ("127.0.0.1", 4000, true, Ok(())),
+        ("127.0.0.1", 4000, false, Err("CaUsedAsEndEntity")),
+        ("other.test", 4000, true, Err("not valid for name")),
+        ("127.0.0.1", 2000, true, Err("expired")),
+    ] {
+        let (served, key) = certificate(name, last_year);
+        let key = rustls::pki_types::PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let config =
+            rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![served.der().clone()], key);
+        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.unwrap()));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let access = Access::to(&format!("{}/r", listener.local_addr().unwrap())).unwrap();
+        tokio::spawn(async move {
+            let mut stream = acceptor.accept(listener.accept().await?.0).await?;
+            assert_ne!(stream.read(&mut [0; 4096]).await?, 0);
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await?;
+            stream.shutdown().await
+        });
+        let ca = if is_given { served.pem() } else { certificate(name, last_year).0.pem() };
+        let outcome = Registry::new(Access { ca, ..access }).unwrap().read("p", Part::Tag("a")).await;
+        match (outcome, expected) {
+            (Ok(_), Ok(())) => {}
+            (Err(failure), Err(why)) => assert!(failure.message.contains(why), "{why}: {failure:?}"),
+            other => panic!("{name} {last_year}: {other:?}"),
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Kubeconfigs, proxies and credential helpers, as the program finds them in its environment.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use axum::extract::Request;
+use axum::http::StatusCode;
+use serde_json::{Value, json};
+
+use crate::cli::text;
+
+/// The method, target and authorization of each request.
+type Heard = Arc<Mutex<Vec<String>>>;
+
+/// A server that refuses everything, with its address.
+async fn recorder() -> (String, Heard) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, heard) = (listener.local_addr().unwrap().to_string(), Heard::default());
+    let log = Arc::clone(&heard);
+    let router = axum::Router::new().fallback(move |request: Request| {
+        let login = request.headers().get("authorization").map_or("", |it| it.to_str().unwrap());
+        log.lock().unwrap().push(format!("{} {} {login}", request.method(), request.uri()));
+        std::future::ready((StatusCode::UNAUTHORIZED, [("www-authenticate", r#"Basic realm="r""#)]))
+    });
+    tokio::spawn(axum::serve(listener, router).into_future());
+    (address, heard)
+}
+
+/// Returns standard error.
+async fn run(folder: &Path, line: &str, variables: &[(&str, &str)]) -> String {
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    command.args(line.split(' ')).current_dir(folder).env_clear().env("HOME", folder).envs(variables.iter().copied());
+    text(&command.output().await.unwrap().stderr)
+}
+
+fn write_kubeconfig(folder: &Path, cluster: &Value, user: &Value) {
+    let config = json!({
+        "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        "clusters": [{"name": "c", "cluster": cluster}], "users": [{"name": "u", "user": user}],
+    });
+    std::fs::write(folder.join("config"), config.to_string()).unwrap();
+}
+
+#[track_caller]
+fn assert_heard(heard: &Heard, expected: &str, stderr: &str) {
+    let heard = std::mem::take(&mut *heard.lock().unwrap());
+    assert!(heard.last().is_some_and(|it| it.contains(expected)), "{expected}: {heard:?} {stderr}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn absent_files_are_skipped_and_a_token_file_is_trimmed() {
+    let (folder, (server, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
+    let (folder, cluster) = (folder.path(), json!({"server": format!("http://{server}")}));
+    std::fs::write(folder.join("token"), "abc\n").unwrap();
+    write_kubeconfig(folder, &cluster, &json!({"tokenFile": "token"}));
+    assert_heard(&heard, "Bearer abc", &run(folder, "get", &[("KUBECONFIG", "absent:config:")]).await);
+    assert!(run(folder, "get", &[("KUBECONFIG", "absent")]).await.contains("BadKubeconfig"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proxy_is_used_unless_the_server_is_excluded() {
+    let (folder, (server, direct), (proxy, proxied)) =
+        (tempfile::tempdir().unwrap(), recorder().await, recorder().await);
+    let (folder, url) = (folder.path(), format!("http://{proxy}"));
+    let variables = [("KUBECONFIG", "config"), ("HTTPS_PROXY", &url), ("NO_PROXY", "127.0.0.1,.svc")];
+    let remote = json!({"server": "https://api.invalid:6443", "insecure-skip-tls-verify": true});
+    let local = json!({"server": format!("http://{server}")});
+    let explicit = json!({"server": format!("http://{server}"), "proxy-url": url});
+    for (cluster, heard, expected) in [
+        (remote, &proxied, "CONNECT api.invalid:6443"),
+        (local, &direct, "GET /"),
+        (explicit, &proxied, "CONNECT 127."),
+    ] {
+        write_kubeconfig(folder, &cluster, &json!({}));
+        assert_heard(heard, expected, &run(folder, "get", &variables).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn credential_helpers_are_asked_in_order() {
+    let (folder, (registry, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
+    let folder = folder.path();
+    for (name, script) in [
+        ("good", format!(r#"read host; [ "$1 $host" = "get {registry}" ] && echo '{{"Username":"u","Secret":"p"}}'"#)),
+        ("empty", "echo credentials not found in native keychain; exit 1".to_owned()),
+    ] {
+        let path = folder.join(format!("docker-credential-{name}"));
+        std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let (helped, stored, auths) = ("Basic dTpw", "Basic YTpi", json!({&registry: {"auth": "YTpi"}}));
+    for (config, expected, warns) in [
+        (json!({"credsStore": "good"}), helped, false),
+        (json!({"credsStore": "good", "auths": auths}), stored, false),
+        (json!({"credHelpers": {&registry: "good"}, "auths": auths}), helped, false),
+        (json!({"credHelpers": {&registry: "empty"}, "auths": auths}), stored, false),
+        (json!({"credHelpers": {&registry: "absent"}, "auths": auths}), stored, true),
+    ] {
+        std::fs::write(folder.join("config.json"), config.to_string()).unwrap();
+        let line = format!("package pull {registry}/r/p:v1.0.0 --plain-http -o out");
+        let stderr = run(folder, &line, &[("DOCKER_CONFIG", "."), ("PATH", folder.to_str().unwrap())]).await;
+        assert_heard(&heard, expected, &stderr);
+        assert_eq!(stderr.contains("credential helper"), warns, "{config}: {stderr}");
+    }
+}
