@@ -78,6 +78,25 @@ async fn a_proxy_is_used_unless_the_server_is_excluded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_password_of_a_proxy_is_never_printed() {
+    let (folder, (proxy, _)) = (tempfile::tempdir().unwrap(), recorder().await);
+    let (folder, mut cluster) =
+        (folder.path(), json!({"server": "https://api.invalid", "insecure-skip-tls-verify": true}));
+    for (start, is_valid) in
+        [("htp://", false), ("socks4://", false), ("http:// ", false), ("http://", true), ("socks5h://", true)]
+    {
+        let url = format!("{start}u:canary@{proxy}");
+        for (in_file, in_environment) in [(url.as_str(), ""), ("", url.as_str())] {
+            cluster["proxy-url"] = json!(in_file);
+            write_kubeconfig(folder, &cluster, &json!({}));
+            let variables = [("KUBECONFIG", "config"), ("HTTPS_PROXY", in_environment)];
+            let stderr = run(folder, "get --request-timeout 500ms", &variables).await;
+            assert!(!stderr.contains("canary") && stderr.contains("BadKubeconfig") != is_valid, "{url}: {stderr}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn credential_helpers_are_asked_in_order() {
     let (folder, (registry, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
     let folder = folder.path();

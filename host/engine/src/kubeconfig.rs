@@ -4,6 +4,8 @@ use axum::http::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
 
+use crate::report::Report;
+
 /// The files of `KUBECONFIG` without those that are absent, or else the user's.
 pub(crate) fn read() -> Result<Kubeconfig, KubeconfigError> {
     let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
@@ -28,6 +30,16 @@ pub(crate) fn proxy_of_environment(server: &Uri) -> Option<String> {
     let proxy = variable(["HTTPS_PROXY", "https_proxy"])?;
     is_proxied(server, &variable(["NO_PROXY", "no_proxy"]).unwrap_or_default())
         .then(|| if proxy.contains("://") { proxy } else { format!("http://{proxy}") })
+}
+
+/// Parses the URL of a proxy. The error does not quote it: it may have a password.
+pub(crate) fn parse_proxy(url: &str) -> Result<Uri, Report> {
+    // The client lets a SOCKS proxy resolve names in any case.
+    let url = url.strip_prefix("socks5h://").map_or_else(|| url.to_owned(), |rest| format!("socks5://{rest}"));
+    url.parse().ok().filter(|it: &Uri| matches!(it.scheme_str(), Some("http" | "https" | "socks5"))).ok_or_else(|| {
+        Report::new("BadKubeconfig", "the proxy is not an http, https, socks5 or socks5h URL")
+            .hint("check proxy-url in the kubeconfig, and HTTPS_PROXY")
+    })
 }
 
 fn is_proxied(server: &Uri, no_proxy: &str) -> bool {

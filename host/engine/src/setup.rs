@@ -77,7 +77,7 @@ pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(
             let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
             let mut config = config.map_err(|error| bad_kubeconfig(&error))?;
             let proxy = proxy.or_else(|| kubeconfig::proxy_of_environment(&config.cluster_url));
-            config.proxy_url = proxy.map(|it| it.parse()).transpose().map_err(|error| bad_kubeconfig(&error))?;
+            config.proxy_url = proxy.as_deref().map(kubeconfig::parse_proxy).transpose()?;
             kubeconfig::trim_token_file(&mut config.auth_info);
             (config, context)
         }
