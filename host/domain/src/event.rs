@@ -133,6 +133,10 @@ pub enum Event {
     },
     /// The health of the rendered objects changed.
     Health(std::sync::Arc<ApplicationHealth>),
+    /// A watch has seen that an object of the release was deleted or changed.
+    ObjectsTouched,
+    /// The objects that differ from the release, one line each.
+    Edited(Vec<String>),
     /// How far the apply, the rollback or the removal is that is under way. The last of these comes before the answer.
     Tracking(Tracking),
     /// Modules are being installed or configured, or no longer: meanwhile an application begins nothing.

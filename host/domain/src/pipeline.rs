@@ -26,17 +26,20 @@ use crate::status::{Facts, Probe, Status};
 mod acts;
 mod answers;
 mod approval;
+mod drift;
 mod freeze;
 mod hooks;
 pub mod inspect;
 mod operations;
 mod readiness;
+mod rollout;
 mod task;
 #[cfg(test)]
 mod tests;
 mod tracked;
 mod turn;
 mod unapproved;
+mod unloadable;
 
 use tracked::Tracked;
 use turn::Turns;
@@ -44,6 +47,7 @@ use turn::Turns;
 pub(crate) use answers::again_and_again;
 pub use hooks::NOT_SYNCHRONISED;
 pub(crate) use hooks::not_synchronised;
+pub use rollout::Rollout;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 pub use turn::{Order, Turn};
 
@@ -102,6 +106,7 @@ pub struct App {
     next_ticket: u64,
     values_loop: u32,
     next_drift: Option<Time>,
+    drift_alerts: drift::Alerts,
     finished: bool,
     facts: Tracked<Facts>,
     cause: Cause,
@@ -141,6 +146,8 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => app.facts.health = Some(health),
+        Event::ObjectsTouched => app.objects_touched(now),
+        Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
         Event::Paused(paused) => {
             *app.paused = paused;
@@ -198,6 +205,7 @@ impl App {
             next_ticket: 0,
             values_loop: 0,
             next_drift: None,
+            drift_alerts: drift::Alerts::default(),
             finished: false,
             facts: Tracked::default(),
             cause: Cause::Scheduled,
@@ -480,20 +488,6 @@ impl App {
             (true, false) => self.suspend(now, out),
             (false, true) => self.reschedule(Cause::RequirementsMet, now, out),
             _ => {}
-        }
-    }
-
-    fn tick(&mut self, now: Time) {
-        if self.next_drift.is_none_or(|at| at > now) || !self.lifecycle.is_empty() {
-            return;
-        }
-        if self.removing || self.maintenance() || !self.unmet().is_empty() {
-            self.next_drift = None;
-        } else if self.hooks_running() {
-            self.next_drift = Some(now.after(std::time::Duration::from_secs(1)));
-        } else {
-            self.next_drift = None;
-            self.push(Task::CheckDrift, now);
         }
     }
 

@@ -243,6 +243,7 @@ fn of_lifecycle(app: &App) -> Status {
     let mut conditions = conditions(app, &blockers);
     conditions.extend(requests(app));
     conditions.extend(skipped(app));
+    conditions.extend(drifted(app));
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
@@ -266,6 +267,16 @@ fn shorten(text: &mut String) {
         text.truncate(kept);
         text.push_str(&format!("… ({rest} more bytes)"));
     }
+}
+
+fn drifted(app: &App) -> Option<StatusCondition> {
+    let facts = app.facts();
+    (!facts.edited.is_empty() && !facts.maintained && !app.is_removing()).then(|| StatusCondition {
+        kind: "Drifted".to_owned(),
+        status: "True".to_owned(),
+        reason: crate::drift::OBJECTS_EDITED.to_owned(),
+        message: facts.edited.join("; "),
+    })
 }
 
 /// Hooks that do not run because an operator wants it so.

@@ -1,5 +1,6 @@
 //! A PackageRepository: where its registry is, how to log in, and what templates may know of that.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -8,11 +9,12 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::signature::Verification;
-use super::{Meta, SCAN_ANNOTATION, items, text};
+use super::{Meta, SCAN_ANNOTATION, VersionId, items, text};
 use crate::event::Failure;
 use crate::grant::matches_glob;
 use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
 use crate::queue::Backoff;
+use crate::requirement::Constraint;
 
 /// A PackageRepository as it was seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +29,10 @@ pub struct Repository {
     pub scan_request: String,
     /// The signatures that it requires.
     pub verification: Option<Verification>,
+    /// The Secret with its credentials; see [`Self::with_secret`].
+    pub secret: Option<String>,
+    /// The Helm charts that it has instead of packages, each with the range of its versions.
+    charts: BTreeMap<String, Option<Constraint>>,
     interval: Duration,
     /// Patterns of the namespaces whose templates get the credentials.
     shared_with: Vec<String>,
@@ -65,6 +71,9 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
+    /// The user of credentials whose password is an OAuth 2 refresh token, which Docker calls an identity token.
+    pub const IDENTITY_TOKEN_USER: &'static str = "<token>";
+
     /// The entry of a host in a Docker configuration.
     ///
     /// # Errors
@@ -77,6 +86,9 @@ impl Credentials {
         let config: Value = serde_json::from_slice(config).map_err(|_| bad_credentials("is not valid JSON"))?;
         let mut entries = config["auths"].as_object().into_iter().flatten();
         let Some((_, entry)) = entries.find(|(key, _)| host_of(key) == host_of(host)) else { return Ok(None) };
+        if !text(entry, "/identitytoken").is_empty() {
+            return Ok(Self::given(Self::IDENTITY_TOKEN_USER, text(entry, "/identitytoken")));
+        }
         if text(entry, "/auth").is_empty() {
             return Ok(Self::given(text(entry, "/username"), text(entry, "/password")));
         }
@@ -150,10 +162,20 @@ impl Repository {
     pub fn of(object: &Value) -> Self {
         let registry = &object["spec"]["registry"];
         let interval = crate::schedule::go_duration(text(object, "/spec/scanInterval")).filter(|it| !it.is_zero());
+        let charts = items(&object["spec"]["charts"]).enumerate().map(|(index, chart)| {
+            let range = chart["versions"].as_str().map(Constraint::parse).transpose().map_err(|error| {
+                Failure::new("BadConstraint", format!("spec.charts[{index}].versions: {error}"))
+                    .hint("write a range such as '>=1.2 <2'")
+            })?;
+            Ok((text(chart, "/name").to_owned(), range))
+        });
+        let charts: Result<BTreeMap<_, _>, Failure> = charts.collect();
         Self {
+            secret: registry["secretRef"]["name"].as_str().map(str::to_owned),
+            charts: charts.clone().unwrap_or_default(),
             meta: Meta::of(object),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
-            access: Access::of(registry),
+            access: charts.and_then(|_| Access::of(registry)),
             verification: Verification::of(&object["spec"]["verify"]),
             scan_request: text(&object["metadata"]["annotations"][SCAN_ANNOTATION], "").to_owned(),
             interval: interval.unwrap_or(SCAN_INTERVAL).max(SCAN_INTERVAL_MIN),
@@ -163,6 +185,53 @@ impl Repository {
                 .collect(),
             packages: object["status"]["packages"].clone(),
         }
+    }
+
+    /// Takes the credentials from the Secret that [`Self::secret`] names, as it was read.
+    #[must_use]
+    pub fn with_secret(mut self, secret: Result<Option<Value>, Failure>) -> Self {
+        let bad = |why: &str| {
+            let name = self.secret.as_deref().unwrap_or_default();
+            Failure::new("BadCredentials", format!("spec.registry.secretRef: Secret '{name}' {why}")).hint(
+                "create it in the operator's namespace, with `kubectl create secret docker-registry` or with the keys \
+                 username and password",
+            )
+        };
+        self.access = self.access.clone().and_then(|access| {
+            let secret = secret?.ok_or_else(|| bad("does not exist"))?;
+            let data = |key: &str| STANDARD.decode(secret["data"][key].as_str()?).ok();
+            let line = |key| Some(String::from_utf8(data(key)?).ok()?.trim_end_matches(['\r', '\n']).to_owned());
+            let credentials = match data(".dockerconfigjson") {
+                Some(config) => Credentials::from_docker_config(&config, &access.host)?,
+                None => line("username").zip(line("password")).and_then(|it| Credentials::given(&it.0, &it.1)),
+            };
+            let credentials = credentials.ok_or_else(|| bad(&format!("has no credentials for {}", access.host)))?;
+            Ok(Access { credentials: Some(credentials), ..access })
+        });
+        self
+    }
+
+    /// The names in `spec.charts`. If there are any, the registry holds Helm charts and has no list of packages.
+    pub fn charts(&self) -> impl ExactSizeIterator<Item = &str> {
+        self.charts.keys().map(String::as_str)
+    }
+
+    /// The version that a scan takes a tag of a package or chart for.
+    #[must_use]
+    pub fn discovered(&self, package: &str, tag: &str) -> Option<VersionId> {
+        let Some(range) = self.charts.get(package) else { return VersionId::discovered(&self.meta.name, package, tag) };
+        let id = VersionId::new(Some(&self.meta.name), package, &tag.replace('_', "+")).ok()?;
+        range.as_ref().map_or(id.version().pre.is_empty(), |it| it.matches(id.version())).then_some(id)
+    }
+
+    /// The versions of a package by channel, as of the last scan.
+    #[must_use]
+    pub fn channels(&self, package: &str) -> BTreeMap<String, semver::Version> {
+        let listed = items(&self.packages).filter(|it| it["name"] == package);
+        let channels = listed.filter_map(|it| it["releaseChannels"].as_object()).flatten();
+        channels
+            .filter_map(|(name, it)| Some((name.clone(), it.as_str()?.trim_start_matches('v').parse().ok()?)))
+            .collect()
     }
 
     /// The pause before the next scan, after so many in a row that were incomplete.

@@ -103,3 +103,41 @@ fn a_version_that_left_its_repository_stays_until_its_last_user_has_upgraded() {
         [released, Write::Delete(Kind::Version, Meta::of(&version)), Write::Delete(Kind::Package, package)]
     );
 }
+
+#[test]
+fn credentials_come_from_either_kind_of_secret() {
+    let object = json!({"spec": {"registry": {"repo": "r.test/p", "login": "inline", "secretRef": {"name": "pull"}}}});
+    let read = |data: Option<&[(&str, &str)]>| {
+        let data = data.map(|it| serde_json::Value::from_iter(it.iter().map(|(key, it)| (*key, STANDARD.encode(it)))));
+        let repository = Repository::of(&object).with_secret(Ok(data.map(|it| json!({"data": it}))));
+        repository.access.map(|it| it.credentials.map(|it| format!("{}:{}", it.user, it.password)).unwrap())
+    };
+    let config = |host: &str, entry: &str| format!(r#"{{"auths": {{"{host}": {entry}}}}}"#);
+    let docker = |config: String| read(Some(&[(".dockerconfigjson", &config)]));
+    assert_eq!(read(Some(&[("username", "u"), ("password", "p\n")])).unwrap(), "u:p");
+    assert_eq!(docker(config("r.test", r#"{"auth": "dTpw"}"#)).unwrap(), "u:p");
+    assert_eq!(docker(config("r.test", r#"{"auth": "dTo=", "identitytoken": "t"}"#)).unwrap(), "<token>:t");
+    assert!(docker(config("other.test", r#"{"auth": "dTpw"}"#)).unwrap_err().message.ends_with("for r.test"));
+    assert!(read(None).unwrap_err().message.ends_with("'pull' does not exist"));
+}
+
+#[test]
+fn the_tags_of_a_chart_are_read_as_helm_writes_them() {
+    let of = |versions: &str| {
+        let charts = json!([{"name": "all"}, {"name": "some", "versions": versions}]);
+        Repository::of(
+            &json!({"metadata": {"name": "r"}, "spec": {"registry": {"repo": "r.test/p"}, "charts": charts}}),
+        )
+    };
+    for (chart, tag, expected) in [
+        ("all", "1.2.3", Some("1.2.3")),
+        ("all", "v1.2.3_build.4", Some("1.2.3+build.4")),
+        ("all", "1.2.3-rc.1", None),
+        ("all", "latest", None),
+        ("some", "1.2.3", None),
+        ("some", "2.1.0-rc.1", Some("2.1.0-rc.1")),
+    ] {
+        assert_eq!(of(">=2-0").discovered(chart, tag).map(|it| it.version().to_string()).as_deref(), expected, "{tag}");
+    }
+    assert!(of("new").access.unwrap_err().message.starts_with("spec.charts[1].versions"));
+}

@@ -11,10 +11,6 @@ use crate::queue::Time;
 use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::Condition;
 
-/// Reasons of a fetch that was answered, with "there is no such thing".
-const NOT_IN_CATALOGUE: [&str; 5] =
-    ["BadName", "BadVersion", "RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
-
 impl App {
     pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let Some(head) = self.lifecycle.head_mut() else { return };
@@ -296,20 +292,8 @@ impl App {
         if self.postpone_suspension(task, &failure, now) || self.await_approval(task, &failure, now) {
             return;
         }
-        // A package that cannot be had does not keep its application from being removed. A registry may come back, so
-        // fetching is tried some times; what is wrong with a bundle stays wrong, unless it says itself when to try again.
         let attempts = self.lifecycle.head().map_or(0, |head| head.failures).saturating_add(1);
-        let tried_enough = attempts >= limits::REMOVAL_LOAD_ATTEMPTS;
-        let gives_up = match task {
-            Task::Deploy { .. } => {
-                // Nobody waits for a package that never existed, or whose hooks are not wanted.
-                let misspelt = self.facts.version.is_none() && NOT_IN_CATALOGUE.contains(&failure.reason.as_str());
-                tried_enough || misspelt || self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks)
-            }
-            Task::Load { .. } | Task::Switch(_) => tried_enough || failure.retry_after_ms.is_none(),
-            _ => false,
-        };
-        if self.removing && gives_up {
+        if self.gives_up_package(task, &mut failure, attempts) {
             self.facts.removed_without_package = Some(failure);
             self.lifecycle.retain_waiting(|task| matches!(task, Task::Remove { .. }));
             return;

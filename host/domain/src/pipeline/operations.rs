@@ -199,15 +199,4 @@ impl App {
             self.facts.dropped = Some(full.to_string());
         }
     }
-
-    /// The next look for missing objects: spread by the name of the application.
-    pub(super) fn plan_drift_check(&mut self, now: Time) {
-        if self.maintenance() || !self.release {
-            return;
-        }
-        let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        let quarter_ms = u64::try_from(self.intervals.restoration.as_millis() / 4).unwrap_or(u64::MAX).max(1);
-        let wait = self.intervals.restoration + std::time::Duration::from_millis(spread % quarter_ms);
-        self.next_drift = Some(now.after(wait));
-    }
 }

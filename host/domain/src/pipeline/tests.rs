@@ -12,9 +12,11 @@ use crate::hook::{Binding, Change, WatchEventType};
 use crate::limits;
 use crate::status::Status;
 
+mod drift;
 mod hooks;
 mod policies;
 mod rollback;
+mod rollout;
 mod suspension;
 mod unapproved;
 

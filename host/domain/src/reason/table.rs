@@ -129,6 +129,9 @@ pub const AREAS: &[Area] = &[
         row("ReviewFailed", Failed, "The operator could not check the caller with the API server.")
             .fix("See its log. It needs the roles `system:auth-delegator` and \
                 `extension-apiserver-authentication-reader`."),
+        row("ShardNotHeld", Failed, "This replica does not reconcile the namespace, or no replica does.")
+            .fix("Send the request to the holder of the shard's Lease. During a handover, retry shortly."),
+        row("ShardRequired", Usage, "The operator is sharded, and the request needs a namespace or a shard."),
         row("Unauthorized", Failed, "The request has no token or client certificate that the cluster accepts.")
             .fix("Behind an authenticating proxy, pass `--operator-token-file`.")
             .except("6 in commands that query the operator"),
@@ -153,7 +156,7 @@ pub const AREAS: &[Area] = &[
             .fix("Call `barbless_sdk::component!()` in the crate."),
     ] },
     Area { title: "Package files", reasons: &[
-        row("BadConstraint", Failed, "A version constraint in the requirements cannot be parsed.")
+        row("BadConstraint", Failed, "A version constraint in the requirements or in `spec.charts` cannot be parsed.")
             .fix("Write it like `>= 1.2, < 2` or `~1.4`."),
         row("BadConversion", Failed, "A settings conversion file or a conversion webhook binding is invalid."),
         row("BadDigest", Failed, "An entry of `images_digests.json` is not a SHA-256 digest."),
@@ -555,7 +558,7 @@ pub const AREAS: &[Area] = &[
         row("BadCertificate", Failed, "The CA of a registry is not a PEM certificate.")
             .fix("Give the PEM text itself, not its base64 encoding."),
         row("BadChannel", Failed, "A release channel does not name a valid version."),
-        row("BadCredentials", Failed, "The Docker configuration with the registry's credentials is invalid."),
+        row("BadCredentials", Failed, "The Docker configuration or Secret with the registry's credentials is unusable."),
         row("BadImage", Failed, "The OCI image is not a package bundle.")
             .fix("Build it with `barbless package build`."),
         row("BadLayout", Failed, "The index of an OCI layout is invalid.").fix("Build or copy the layout again."),
@@ -631,6 +634,8 @@ pub const AREAS: &[Area] = &[
             .fix("Give modules a separate namespace."),
         row("BadReview", Failed, "An AdmissionReview or ConversionReview request is malformed."),
         row("BadServerVersion", Failed, "The version that the API server reports cannot be parsed."),
+        row("BadUpdatePolicy", Failed, "`spec.update` has an invalid range or window, or sets `blockOnAlerts`.")
+            .fix("Correct the field. Until then the installed version stays."),
         row("CertificateUnavailable", Failed, "The operator cannot read or store its serving certificate.")
             .fix("Allow it to get, create and update Secrets in its namespace."),
         row("FieldHasNoEffect", Failed, "A field is accepted for compatibility with Deckhouse, but ignored."),
@@ -650,8 +655,8 @@ pub const AREAS: &[Area] = &[
             .fix("Retry."),
         row("SpecTooLarge", Failed, "The spec of the Application has more JSON nodes than the limit.")
             .fix("Move bulk data to a ConfigMap."),
-        row("UpdatesAreManual", Failed, "`spec.update` asks for automatic updates, which Barbless does not perform.")
-            .fix("Change `spec.packageVersion` to update."),
+        row("UpdatesAreManual", Failed, "`spec.update` names neither a channel nor a range, so nothing is updated.")
+            .fix("Set `spec.update.versions` or `spec.update.channel`."),
     ] },
     Area { title: "Modules and their webhooks", reasons: &[
         row("BadModuleConfig", Failed, "The spec of a ModuleConfig cannot be parsed.")
@@ -695,6 +700,8 @@ pub const AREAS: &[Area] = &[
         row("ConfigurationApplied", Failed, "The current settings are applied."),
         row("Degraded", Failed, "The application is installed, but a resource is unhealthy or a task is failing.")
             .fix("Run `barbless why`."),
+        row("DeleteHooksNotRun", Failed, "The package could not be loaded, so the application was deleted without it.")
+            .fix("Delete what its delete hooks and `orphanResources` would have deleted."),
         row("Deleting", Failed, "The application is being deleted."),
         row("DeletionFailed", Failed, "A step of the deletion failed.").fix("Run `barbless why`."),
         row("Disabled", Failed, "The module is disabled and has no release."),
@@ -704,6 +711,8 @@ pub const AREAS: &[Area] = &[
                 `packages.deckhouse.io/skip-delete-hooks=true`."),
         row("DownloadFailed", Failed, "The package could not be fetched.")
             .fix("Run `kubectl get packagerepositories,applicationpackageversions`."),
+        row("DriftCorrected", Failed, "Manual edits of the release's objects were undone.")
+            .fix("Change the settings instead, or add the field to `spec.driftDetection.ignore`."),
         row("EventHookFailed", Failed,
             "In `barbless dump`: a hook with a schedule or a Kubernetes binding is failing."),
         row("Failed", Failed, "The installation or update failed, or the Application was refused.")
@@ -725,6 +734,9 @@ pub const AREAS: &[Area] = &[
         row("ManifestsApplyFailed", Failed, "Rendering, applying or rolling back the release failed.")
             .fix("Run `barbless why`."),
         row("NoResourceReconciliation", Failed, "`spec.maintenance` is set, so objects are not reconciled."),
+        row("ObjectsEdited", Failed, "Live objects differ from the release.")
+            .fix("Undo the edit, or add the field to `spec.driftDetection.ignore`."),
+        row("Observing", Failed, "A new version is installed, and is rolled back if it turns Degraded."),
         row("Pending", Failed, "The installation or update has not finished yet."),
         row("ReadinessProbeFailed", Failed, "The last run of a readiness hook failed. It runs again periodically."),
         row("Ready", Failed, "The application is installed and its resources are healthy."),
@@ -733,6 +745,8 @@ pub const AREAS: &[Area] = &[
         row("Removing", Failed, "In `barbless scheduler`: the application is being removed."),
         row("ResourceMissing", Failed,
             "An object of the release does not exist. It is restored, except in maintenance mode."),
+        row("RollbackForbidden", Failed, "An upgrade failed, and its `versionCompatibilityRules` forbid the downgrade.")
+            .fix("Repair the application, or upgrade it to a later version."),
         row("RolledBack", Failed,
             "The release is held at an earlier revision, so the current settings are not applied."),
         row("Scaled", Failed, "The application's resources are healthy."),
@@ -749,9 +763,15 @@ pub const AREAS: &[Area] = &[
             "A requirement was lost, but the application still runs because its suspension is pending.")
             .fix("Run `barbless why`."),
         row("Unknown", Failed, "No health has been observed yet."),
+        row("UpdateBlocked", Failed, "A newer version is not installed automatically. The message says why."),
         row("UpdateInstalled", Failed, "The last update has finished."),
+        row("UpdatesPaused", Failed, "No version is installed automatically at present. The message says why."),
         row("Updating", Failed, "A new version or new settings are being applied."),
+        row("UpgradeRolledBack", Failed, "An upgrade failed or turned Degraded, and the previous version was restored.")
+            .fix("See `status.update.failed`."),
+        row("UpToDate", Failed, "The channel or range of `spec.update` has no newer version."),
         row("WaitForReadiness", Failed, "A readiness hook has not run since the objects were applied."),
+        row("WaitingForWindow", Failed, "An update waits for the next window of `spec.update.windows`."),
     ] },
     Area { title: "Causes of a reconciliation or cancellation", reasons: &[
         row("DriftDetected", Failed, "An object of the release is missing."),
@@ -768,6 +788,6 @@ pub const AREAS: &[Area] = &[
         row("RollbackWithdrawn", Failed, "The rollback request was removed."),
         row("Scheduled", Failed, "The application is new to this process. In `barbless scheduler`: it may run."),
         row("SettingsChanged", Failed, "The settings changed and are not applied yet."),
-        row("UpdateStarted", Failed, "`spec.packageVersion` changed."),
+        row("UpdateStarted", Failed, "`spec.packageVersion` changed, or an automatic update or rollback began."),
     ] },
 ];

@@ -128,7 +128,7 @@ pub fn restoring(objects: &[ReleaseObject]) -> Vec<Rule> {
     [own_rules(objects), take_all(objects)].concat()
 }
 
-fn qualified_kind(target: &ObjectRef) -> String {
+pub(crate) fn qualified_kind(target: &ObjectRef) -> String {
     match target.gvk.group.as_str() {
         "" => target.gvk.kind.clone(),
         group => format!("{}.{group}", target.gvk.kind),
@@ -136,7 +136,7 @@ fn qualified_kind(target: &ObjectRef) -> String {
 }
 
 impl Rule {
-    fn is_about(&self, target: &ObjectRef, field: &str) -> bool {
+    pub(crate) fn is_about(&self, target: &ObjectRef, field: &str) -> bool {
         let Some((kind, name)) = self.object.split_once('/') else { return false };
         let same = name == target.name && (kind == target.gvk.kind || kind == qualified_kind(target));
         let rest = field.strip_prefix(self.field.trim_end_matches('.'));

@@ -58,6 +58,8 @@ pub struct Facts {
     pub(crate) held_up_by: Option<String>,
     /// None until the objects were observed.
     pub(crate) health: Option<Arc<ApplicationHealth>>,
+    /// The objects that differ from the release.
+    pub(crate) edited: Vec<String>,
     pub(crate) installed: bool,
     /// It was installed for this very object, and not only found.
     pub(crate) served: bool,
@@ -194,6 +196,7 @@ impl Facts {
         self.manifests = Condition::Unknown;
         self.hooks = Condition::Unknown;
         self.health = None;
+        self.edited.clear();
         self.probes.clear();
         self.held = None;
     }

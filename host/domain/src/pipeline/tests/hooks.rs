@@ -507,3 +507,16 @@ fn a_removal_is_told_to_a_run_that_was_cancelled_for_less() {
     let cancels: Vec<String> = world.take_log().into_iter().filter(|word| word.starts_with("cancel")).collect();
     assert_eq!(cancels, ["cancel SettingsChanged", "cancel RemovalStarted"]);
 }
+
+#[test]
+fn a_trigger_lists_the_newest_thousand_changes() {
+    let mut world = installed_with(hooks());
+    for number in 0..=1_001 {
+        world.send(changed("a", &number.to_string()));
+    }
+    world.answer();
+    let Some(Effect::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
+        panic!("{:?}", world.flying)
+    };
+    assert_eq!((changes.len(), changes[0].name.as_str()), (1_000, "2"));
+}

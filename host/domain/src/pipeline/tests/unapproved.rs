@@ -70,6 +70,31 @@ fn the_installed_version_listens_while_the_update_is_not_verified() {
 }
 
 #[test]
+fn a_denied_package_holds_the_deletion_until_it_is_allowed_or_its_hooks_are_skipped() {
+    for reason in [AWAITING_APPROVAL, "SignatureInvalid", "BadVerification", "NotGranted", "PackageNotAllowed"] {
+        for skips in [false, true] {
+            let mut world = World { released: Some(released("d1", false)), ..World::new() };
+            let recorded =
+                crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
+            let deleted = Desired { recorded, deleting: true, ..desired("1.0.0") };
+            world.send(Event::Observed(deleted.clone()));
+            for _ in 0..2 * limits::REMOVAL_LOAD_ATTEMPTS {
+                world.fail(reason);
+                assert!(world.flying.is_empty() && world.app.status().summary.tip.contains("skip-delete-hooks"));
+                world.send(Event::CatalogueChanged);
+            }
+            if skips {
+                world.send(Event::Observed(Desired { skip_delete_hooks: true, ..deleted }));
+                world.fail(reason);
+            }
+            world.settle();
+            assert!(world.app.is_finished() && world.app.deleted_without_package().is_none());
+            assert_eq!(world.log.iter().any(|it| it == "beforeDeleteHelm c"), !skips, "{reason}");
+        }
+    }
+}
+
+#[test]
 fn a_deletion_that_cancels_a_retry_has_not_failed() {
     let mut world = restarted();
     refuse_update(&mut world);

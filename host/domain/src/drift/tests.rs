@@ -1,0 +1,46 @@
+use serde_json::json;
+
+use super::*;
+
+fn deployment(name: &str, spec: &Value) -> ReleaseObject {
+    let object = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec});
+    ReleaseObject { target: ObjectRef::of(&object).unwrap(), object, source: String::new() }
+}
+
+#[test]
+fn fields_are_named_as_in_conflicts_and_ignored_by_prefix() {
+    let applied =
+        deployment("web", &json!({"replicas": 1, "a": {"b": 1}, "c": [{"name": "x", "image": "1"}], "d": [1]}));
+    let mut live = deployment("web", &json!({"replicas": 2, "c": [{"name": "x", "image": "2"}], "d": []})).object;
+    (live["status"], live["metadata"]["generation"]) = (json!({"ready": 1}), json!(7));
+    let all = [".spec.a.b", r#".spec.c[name="x"].image"#, ".spec.d", ".spec.replicas"];
+    for (ignore, expected) in [
+        (json!([]), &all[..]),
+        (json!([{"object": "Deployment/w*", "field": ".spec.replicas"}]), &all[..3]),
+        (json!([{"object": "Deployment.apps/web", "field": ".spec.a"}]), &all[1..]),
+        (json!([{"object": "Deployment/web", "field": ".spec.rep"}, {"object": "Service/web"}]), &all[..]),
+        (json!([{"object": "*/web"}]), &[]),
+    ] {
+        let policy = DriftPolicy::of(&json!({"mode": "Report", "ignore": ignore})).unwrap();
+        let rules = policy.ignore_rules(std::slice::from_ref(&applied));
+        assert_eq!(edited_fields(&applied.target, &live, &applied.object, &rules), expected, "{ignore}");
+    }
+    assert_eq!([json!(null), json!({"mode": "Disabled"})].map(|it| DriftPolicy::of(&it)), [None, None]);
+}
+
+#[test]
+fn a_scale_down_that_deletes_claims_is_not_a_correction() {
+    let set = |replicas, when| json!({"spec": {"replicas": replicas, "persistentVolumeClaimRetentionPolicy": {"whenScaled": when}}});
+    assert!(would_delete_data(&set(3, "Delete"), &set(1, "Delete")));
+    assert!(would_delete_data(&set(3, "Retain"), &set(1, "Delete")));
+    assert!(!would_delete_data(&set(1, "Delete"), &set(3, "Delete")));
+    assert!(!would_delete_data(&set(3, "Retain"), &set(1, "Retain")));
+}
+
+#[test]
+fn a_status_update_keeps_the_fingerprint() {
+    let of = |replicas, ready| {
+        fingerprint(&json!({"metadata": {"resourceVersion": ready}, "spec": {"replicas": replicas}, "status": ready}))
+    };
+    assert!(of(1, 0) == of(1, 1) && of(1, 0) != of(2, 0));
+}

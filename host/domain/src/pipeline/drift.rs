@@ -1,0 +1,58 @@
+//! When the objects of the release are checked for drift.
+
+use std::time::Duration;
+
+use super::{App, Task};
+use crate::queue::Time;
+
+/// From a change that a watch reports to the check, so that one `kubectl delete` of many objects is one check.
+const SETTLE: Duration = Duration::from_secs(1);
+/// Such checks are limited to one per interval after a burst: another controller may be undoing each correction.
+const INTERVAL: Duration = Duration::from_secs(10);
+const BURST: u32 = 10;
+
+/// Changes that the watches have reported.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Alerts {
+    /// When the check for them is due, until it starts.
+    due: Option<Time>,
+    /// When the whole burst is available again.
+    refilled: Time,
+}
+
+impl App {
+    pub(super) fn objects_touched(&mut self, now: Time) {
+        let Alerts { due, refilled } = &mut self.drift_alerts;
+        let due = *due.get_or_insert_with(|| {
+            *refilled = now.max(*refilled).after(INTERVAL);
+            let owed = Duration::from_millis(refilled.0 - now.0).saturating_sub(INTERVAL * BURST);
+            now.after(owed.max(SETTLE))
+        });
+        self.next_drift = self.next_drift.map(|at| at.min(due));
+    }
+
+    /// Regular checks are spread by the name of the application.
+    pub(super) fn plan_drift_check(&mut self, now: Time) {
+        if self.maintenance() || !self.release {
+            return;
+        }
+        let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+        let quarter_ms = u64::try_from(self.intervals.restoration.as_millis() / 4).unwrap_or(u64::MAX).max(1);
+        let wait = self.intervals.restoration + Duration::from_millis(spread % quarter_ms);
+        self.next_drift = Some(now.after(wait).min(self.drift_alerts.due.unwrap_or(Time::NEVER)));
+    }
+
+    pub(super) fn tick(&mut self, now: Time) {
+        if self.next_drift.is_none_or(|at| at > now) || !self.lifecycle.is_empty() {
+            return;
+        }
+        if self.removing || self.maintenance() || !self.unmet().is_empty() {
+            self.next_drift = None;
+        } else if self.hooks_running() {
+            self.next_drift = Some(now.after(Duration::from_secs(1)));
+        } else {
+            (self.next_drift, self.drift_alerts.due) = (None, None);
+            self.push(Task::CheckDrift, now);
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Automatic updates and rollbacks of an application: from its spec, its progress and the catalog to `status.update`.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use semver::Version;
+
+use crate::pipeline::Rollout;
+use crate::requirement::Platform;
+use crate::status::Milestone;
+
+mod offer;
+mod policy;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use offer::{Offer, Offers};
+pub use policy::UpdateSpec;
+pub use status::UpdateStatus;
+
+use policy::Policy;
+use status::{FailedVersion, Rollback, Selection, Upgrade};
+
+const ROLLED_BACK: &str = "UpgradeRolledBack";
+const UPDATING: &str = "Updating";
+/// How long the objects must stay Degraded for a rollback.
+const DEGRADED_FOR: Duration = Duration::from_secs(10);
+/// Failed versions that are remembered, and the characters of their messages.
+const FAILED_KEPT: (usize, usize) = (20, 500);
+
+/// What a decision is made of.
+#[derive(Debug, Clone, Copy)]
+pub struct Situation<'a> {
+    /// The spec.
+    pub spec: &'a UpdateSpec,
+    /// Its generation.
+    pub generation: i64,
+    /// The version that was last applied completely.
+    pub installed: Option<&'a str>,
+    /// The progress, after the application was told the result of [`UpdateStatus::apply_to`].
+    pub rollout: &'a Rollout,
+    /// Absent until the catalog is known.
+    pub offers: Option<&'a Offers>,
+    /// As the package sees it.
+    pub platform: &'a Platform,
+    /// The time.
+    pub now: Timestamp,
+}
+
+/// The outcome of [`decide`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Decision {
+    /// To be stored before it takes effect.
+    pub status: UpdateStatus,
+    /// An Event to write then.
+    pub event: Option<Milestone>,
+    /// When to decide again if nothing else changes.
+    pub recheck: Option<Duration>,
+}
+
+/// Decides the next `status.update`.
+#[must_use]
+pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
+    let Situation { spec, rollout, .. } = *situation;
+    let mut status = UpdateStatus { selected: before.selection(spec).cloned(), ..before.clone() };
+    if let Some(selection) = &mut status.selected {
+        selection.package_version.clone_from(&spec.package_version);
+        selection.rollback.iter_mut().filter(|_| *rollout != Rollout::RollingBack).for_each(|it| it.revision = None);
+    }
+    let mut decision = Decision { status, event: None, recheck: None };
+    let wanted = decision.status.version(spec).unwrap_or(spec.version()).to_owned();
+    match (situation.installed, rollout) {
+        (_, Rollout::RollingBack) => {}
+        (_, Rollout::Paused) if spec.is_active() => {
+            decision.status.upgrade = None;
+            decision.say("UpdatesPaused", "it is in maintenance, suspended, frozen or held by a rollback".to_owned());
+        }
+        (Some(installed), _) if decision.observe(situation, installed, &wanted) => {}
+        (Some(installed), _) => match &spec.policy {
+            Some(Ok(policy)) => decision.update(situation, policy, installed, &wanted),
+            Some(Err(failure)) => decision.say(&failure.reason, failure.message.clone()),
+            None => decision.describe_selection(),
+        },
+        (None, _) => {}
+    }
+    decision
+}
+
+fn elapsed(since: &str, now: Timestamp) -> Duration {
+    since.parse().ok().and_then(|since| now.duration_since(since).try_into().ok()).unwrap_or_default()
+}
+
+impl Decision {
+    fn say(&mut self, reason: &str, message: String) {
+        (self.status.reason, self.status.message) = (reason.to_owned(), message);
+    }
+
+    fn announce(&mut self, warning: bool, reason: &str, message: String) {
+        self.event = Some(Milestone { warning, reason: reason.to_owned(), message: message.clone() });
+        self.say(reason, message);
+    }
+
+    fn describe_selection(&mut self) {
+        match self.status.selected.clone() {
+            Some(Selection { version, rollback: Some(Rollback { from, .. }), .. }) => {
+                self.say(ROLLED_BACK, format!("version {from} failed and was rolled back to {version}"));
+            }
+            Some(Selection { version, .. }) => {
+                self.say("UpdatesPaused", format!("version {version} stays until spec.packageVersion changes"));
+            }
+            None => self.say("", String::new()),
+        }
+    }
+
+    /// Follows a change of version, and rolls it back if it fails. True if no update may start now.
+    fn observe(&mut self, situation: &Situation<'_>, installed: &str, wanted: &str) -> bool {
+        let Situation { spec, generation, rollout, now, .. } = *situation;
+        let is_returning = self.status.selected.as_ref().is_some_and(|it| it.rollback.is_some());
+        let known = self.status.upgrade.take().filter(|it| it.to == wanted);
+        let begun = (installed != wanted && !is_returning).then(|| Upgrade {
+            from: installed.to_owned(),
+            to: wanted.to_owned(),
+            ..Upgrade::default()
+        });
+        let Some((period, mut upgrade)) = spec.observation.zip(known.or(begun)) else { return false };
+        if installed != wanted {
+            if let Rollout::Failed(why) = rollout {
+                return self.roll_back(situation, &upgrade, why);
+            }
+            self.say(UPDATING, format!("from version {installed} to {wanted}"));
+            self.status.upgrade = Some(upgrade);
+            return *rollout != Rollout::Blocked;
+        }
+        let stamp = || format!("{now:.0}");
+        if upgrade.installed_at.is_none() {
+            self.status.failed.retain(|it| it.version != wanted);
+            upgrade.generation = generation;
+        }
+        let observed = elapsed(upgrade.installed_at.get_or_insert_with(stamp), now);
+        let left = match rollout {
+            // What goes wrong after a change of the spec is not the version's fault.
+            _ if upgrade.generation != generation => return false,
+            Rollout::Degraded(why) if observed < period || upgrade.degraded_since.is_some() => {
+                match DEGRADED_FOR.saturating_sub(elapsed(upgrade.degraded_since.get_or_insert_with(stamp), now)) {
+                    Duration::ZERO => return self.roll_back(situation, &upgrade, &format!("Degraded: {why}")),
+                    left => left,
+                }
+            }
+            _ if observed >= period => return false,
+            _ => {
+                upgrade.degraded_since = None;
+                period.saturating_sub(observed)
+            }
+        };
+        self.say("Observing", format!("version {wanted} is rolled back if it turns Degraded within {period:?}"));
+        (self.status.upgrade, self.recheck) = (Some(upgrade), Some(left));
+        true
+    }
+
+    /// False if the package forbids it.
+    fn roll_back(&mut self, situation: &Situation<'_>, upgrade: &Upgrade, why: &str) -> bool {
+        let (Situation { spec, generation, offers, .. }, Upgrade { from, to, .. }) = (*situation, upgrade);
+        let versions = Version::parse(to).ok().zip(Version::parse(from).ok());
+        let objection = offers.zip(versions).and_then(|(offers, (to, from))| offers.downgrade_objection(&to, &from));
+        if let Some(objection) = objection {
+            let message = format!("version {to} failed, and is not rolled back to {from}: {objection}");
+            self.event = Some(Milestone { warning: true, reason: "RollbackForbidden".to_owned(), message });
+            return false;
+        }
+        let failed = &mut self.status.failed;
+        failed.retain(|it| it.version != *to);
+        failed.push(FailedVersion { version: to.clone(), message: why.chars().take(FAILED_KEPT.1).collect() });
+        failed.drain(..failed.len().saturating_sub(FAILED_KEPT.0));
+        let settings_digest = spec.settings_digest.clone();
+        let rollback = Rollback { from: to.clone(), settings_digest, generation, revision: Some(0) };
+        self.status.selected = Some(Selection { rollback: Some(rollback), ..Selection::new(from, spec) });
+        self.announce(true, ROLLED_BACK, format!("version {to} failed and is rolled back to {from}: {why}"));
+        true
+    }
+
+    fn update(&mut self, situation: &Situation<'_>, policy: &Policy, installed: &str, wanted: &str) {
+        let Situation { spec, rollout, offers, platform, now, .. } = *situation;
+        let is_pending = installed != wanted;
+        if is_pending {
+            self.say(UPDATING, format!("from version {installed} to {wanted}"));
+            // An automatic update that is stuck can give way to another one.
+            let is_automatic = self.status.selected.as_ref().is_some_and(|it| it.rollback.is_none());
+            if !is_automatic || !matches!(rollout, Rollout::Blocked | Rollout::Failed(_)) {
+                return;
+            }
+        } else if !matches!(rollout, Rollout::Installed | Rollout::Degraded(_)) {
+            return;
+        }
+        let ([Ok(current), Ok(floor), Ok(pending)], Some(offers)) =
+            ([installed, spec.version(), wanted].map(Version::parse), offers)
+        else {
+            return;
+        };
+        let failed = |version: &Version| self.status.failed.iter().any(|it| it.version == version.to_string());
+        match offers.choose(policy, (&current, &floor), failed, platform) {
+            Ok(Some(version)) if *version == pending => {}
+            Ok(Some(version)) if *version > pending => match policy.next_window(now) {
+                Some(start) => {
+                    self.say("WaitingForWindow", format!("version {version} is installed at {start}"));
+                    self.recheck = start.duration_since(now).try_into().ok();
+                }
+                None => {
+                    self.status.selected = Some(Selection::new(&version.to_string(), spec));
+                    self.announce(false, UPDATING, format!("from version {installed} to {version}"));
+                }
+            },
+            _ if is_pending && *rollout == Rollout::Blocked && pending > current => {
+                self.status.selected = (current > floor).then(|| Selection::new(installed, spec));
+            }
+            _ if is_pending => {}
+            Ok(_) => self.say("UpToDate", format!("there is no newer version than {installed} to install")),
+            Err(failure) => self.say(&failure.reason, failure.message),
+        }
+    }
+}

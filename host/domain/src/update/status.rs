@@ -1,0 +1,136 @@
+//! `status.update`: the version that runs in place of `spec.packageVersion`. The spec itself is never written.
+
+use serde::{Deserialize, Serialize};
+
+use super::UpdateSpec;
+use crate::event::{Desired, Failure, RefusedRequest};
+use crate::release::ReleaseStatus;
+
+/// `status.update`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct UpdateStatus {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) reason: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) selected: Option<Selection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) upgrade: Option<Upgrade>,
+    /// Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) failed: Vec<FailedVersion>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Selection {
+    pub(super) version: String,
+    /// `spec.packageVersion` when it was made.
+    pub(super) package_version: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) rollback: Option<Rollback>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Rollback {
+    pub(super) from: String,
+    /// If `from` is `spec.packageVersion`, other settings retry it.
+    pub(super) settings_digest: String,
+    /// A newer generation withdraws the request for the revision.
+    pub(super) generation: i64,
+    /// The revision to restore first, until that is done. 0 until it is looked up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) revision: Option<u32>,
+}
+
+/// A change of version that would be rolled back.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Upgrade {
+    pub(super) from: String,
+    pub(super) to: String,
+    pub(super) generation: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) installed_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) degraded_since: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct FailedVersion {
+    pub(super) version: String,
+    pub(super) message: String,
+}
+
+impl Selection {
+    pub(super) fn new(version: &str, spec: &UpdateSpec) -> Self {
+        Self { version: version.to_owned(), package_version: spec.package_version.clone(), rollback: None }
+    }
+
+    /// The rollback, if it is from the version that the spec names.
+    fn overrules(&self, spec: &UpdateSpec) -> Option<&Rollback> {
+        self.rollback.as_ref().filter(|it| it.from == spec.version())
+    }
+
+    /// Removing `spec.update` keeps the version. Only another `packageVersion` can end a selection.
+    fn holds(&self, spec: &UpdateSpec) -> bool {
+        match self.overrules(spec) {
+            Some(it) => self.package_version == spec.package_version && it.settings_digest == spec.settings_digest,
+            None => self.package_version == spec.package_version || spec.keeps(&self.version),
+        }
+    }
+}
+
+impl UpdateStatus {
+    /// For an Application that was restored without its status: stays at the version that its release has.
+    #[must_use]
+    pub fn resumed(mut self, spec: &UpdateSpec, deployed: &str) -> Self {
+        if self.selected.is_none() && spec.keeps(deployed) {
+            self.selected = Some(Selection::new(deployed, spec));
+        }
+        self
+    }
+
+    pub(super) fn selection(&self, spec: &UpdateSpec) -> Option<&Selection> {
+        self.selected.as_ref().filter(|it| it.holds(spec))
+    }
+
+    /// The version to run in place of `spec.packageVersion`.
+    #[must_use]
+    pub fn version(&self, spec: &UpdateSpec) -> Option<&str> {
+        self.selection(spec).map(|it| it.version.as_str())
+    }
+
+    /// Puts the selection into what the application is told.
+    pub fn apply_to(&self, spec: &UpdateSpec, desired: &mut Desired) {
+        let Some(selection) = self.selection(spec) else { return };
+        desired.version.clone_from(&selection.version);
+        let rollback = selection.rollback.as_ref().filter(|it| it.generation == desired.generation);
+        desired.rollback_to = desired.rollback_to.or(rollback.and_then(|it| it.revision));
+        if let Some(Rollback { from, .. }) = selection.overrules(spec) {
+            let message = format!("version {from} failed and was rolled back to {}", selection.version);
+            let failure = Failure::new(super::ROLLED_BACK, message)
+                .hint("status.update.failed says why; change the version or the settings to try again");
+            desired.refused.push(RefusedRequest { place: "spec.packageVersion".to_owned(), failure });
+        }
+    }
+
+    /// Whether [`Self::choose_revision`] has to be called before this status is used.
+    #[must_use]
+    pub fn needs_revision(&self) -> bool {
+        self.selected.iter().flat_map(|it| &it.rollback).any(|it| it.revision == Some(0))
+    }
+
+    /// Picks the newest successful revision of the selected version, unless the failed upgrade left no revision.
+    /// `history` has the number, status and package version of each, oldest first.
+    pub fn choose_revision(&mut self, history: &[(u32, ReleaseStatus, &str)]) {
+        let Some(Selection { version, rollback: Some(rollback), .. }) = &mut self.selected else { return };
+        let is_good = |status| matches!(status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
+        let good = history.iter().rposition(|(_, status, package)| is_good(*status) && package == version);
+        rollback.revision = good.filter(|index| index + 1 < history.len()).map(|index| history[index].0);
+    }
+}

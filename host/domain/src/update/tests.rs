@@ -1,0 +1,217 @@
+use serde_json::{Value, json};
+
+use super::*;
+use crate::event::Desired;
+use crate::release::ReleaseStatus::{Deployed, Failed, Superseded};
+
+fn offer(version: &str, mut status: Value) -> Offer {
+    status["packageMetadata"]["stage"] = json!("Preview");
+    status["packageMetadata"]["description"] = json!({"en": "A test."});
+    let verified = status["verified"].as_str().unwrap_or("True").to_owned();
+    status["conditions"] =
+        json!([{"type": "MetadataLoaded", "status": "True"}, {"type": "Verified", "status": verified}]);
+    let spec = json!({"packageRepositoryName": "r", "packageName": "p", "packageVersion": version});
+    Offer::of(&json!({"spec": spec, "status": status})).unwrap()
+}
+
+fn rules(version: &str, rules: &Value) -> Offer {
+    offer(version, json!({"packageMetadata": {"versionCompatibilityRules": rules}}))
+}
+
+struct Case {
+    spec: Value,
+    generation: i64,
+    status: UpdateStatus,
+    installed: String,
+    offers: Offers,
+    now: Timestamp,
+}
+
+impl Case {
+    /// Version 1.0.0 is installed, on a Monday at noon.
+    fn new(mut spec: Value, versions: &[&str]) -> Self {
+        spec["packageVersion"] = json!("v1.0.0");
+        let versions = versions.iter().chain(&["1.0.0"]).map(|it| offer(it, json!({}))).collect();
+        let offers = Offers { versions, channels: [("early-access".to_owned(), Version::new(1, 3, 0))].into() };
+        let now = "2026-01-05T12:00:00Z".parse().unwrap();
+        Self { spec, generation: 1, status: UpdateStatus::default(), installed: "1.0.0".into(), offers, now }
+    }
+
+    fn desired(&self) -> Desired {
+        let spec = UpdateSpec::of(&self.spec);
+        let mut desired = Desired { version: spec.version().into(), generation: self.generation, ..Desired::default() };
+        self.status.apply_to(&spec, &mut desired);
+        desired
+    }
+
+    /// Returns the version to run. The status goes through JSON, as after a restart.
+    fn step(&mut self, rollout: &Rollout) -> String {
+        let situation = Situation {
+            spec: &UpdateSpec::of(&self.spec),
+            generation: self.generation,
+            installed: Some(&self.installed),
+            rollout,
+            offers: Some(&self.offers),
+            platform: &Platform::default(),
+            now: self.now,
+        };
+        self.status = serde_json::from_value(json!(decide(&self.status, &situation).status)).unwrap();
+        self.desired().version
+    }
+
+    /// Installs whatever is selected, and returns the versions.
+    fn path(&mut self) -> Vec<String> {
+        let mut path = Vec::new();
+        while self.step(&Rollout::Installed) != self.installed {
+            self.installed = self.step(&Rollout::Progressing);
+            path.push(self.installed.clone());
+        }
+        path
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        self.now += Duration::from_secs(seconds);
+    }
+}
+
+const VERSIONS: &[&str] = &["0.9.0", "1.0.1", "1.0.2", "1.2.0", "1.3.0", "1.4.0-rc.1", "2.0.0"];
+
+#[test]
+fn the_newest_version_that_the_policy_allows_is_chosen() {
+    for (update, path, reason) in [
+        (json!({"mode": "Auto"}), &[][..], ""),
+        (json!({"mode": "Auto", "versions": "^1"}), &["1.3.0"], "UpToDate"),
+        (json!({"mode": "Auto", "versions": "<1"}), &[], "UpToDate"),
+        (json!({"mode": "Auto", "versions": "~1.4.0-0"}), &["1.4.0-rc.1"], "UpToDate"),
+        (json!({"versions": "*"}), &["1.0.2"], "UpdateBlocked"),
+        (json!({"mode": "Manual", "versions": "*"}), &[], "UpdateBlocked"),
+        (json!({"mode": "Auto", "channel": "EarlyAccess"}), &["1.3.0"], "UpToDate"),
+        (json!({"channel": "early-access"}), &[], "UpdateBlocked"),
+        (json!({"mode": "Auto", "channel": "early-access", "versions": "<1.3"}), &[], "UpToDate"),
+        (json!({"mode": "Auto", "channel": "stabel"}), &[], "UpdateBlocked"),
+        (json!({"mode": "Auto", "versions": "newest"}), &[], "BadUpdatePolicy"),
+        (json!({"versions": "*", "blockOnAlerts": {"enabled": true}}), &[], "BadUpdatePolicy"),
+    ] {
+        let mut case = Case::new(json!({"update": update}), VERSIONS);
+        assert_eq!(case.path(), path, "{update}");
+        assert_eq!(case.status.reason, reason, "{update}");
+    }
+}
+
+#[test]
+fn rules_signatures_and_requirements_are_honored() {
+    let needs = json!({"packageMetadata": {"requirements": {"modules": {"mandatory": [{"name": "db"}]}}}});
+    for (head, path) in [
+        (rules("1.3.0", &json!({"upgrade": {"from": "1.2"}})), &["1.2.0", "1.3.0"][..]),
+        (rules("1.3.0", &json!({"upgrade": {"allowSkipMinor": 1}})), &["1.2.0", "1.3.0"]),
+        (rules("1.3.0", &json!({"upgrade": {"allowSkipMinor": 2, "from": ">= 0.9", "to": "1.0"}})), &["1.3.0"]),
+        (rules("1.3.0", &json!({"upgrade": {"from": "soon"}})), &["1.2.0"]),
+        (offer("1.3.0", json!({"verified": "False"})), &[]),
+        (offer("1.3.0", needs), &[]),
+    ] {
+        let mut case = Case::new(json!({"update": {"mode": "Auto", "channel": "early-access"}}), &["1.2.0"]);
+        case.offers.versions.push(head.clone());
+        assert_eq!(case.path(), path, "{head:?}");
+    }
+}
+
+#[test]
+fn an_update_waits_for_a_window() {
+    for (window, opens) in [
+        (json!({"from": "11:00", "to": "12:01"}), None),
+        (json!({"from": "11:00", "to": "12:00"}), Some("2026-01-06T11:00:00Z")),
+        (json!({"from": "22:00", "to": "13:00", "days": ["Sun"]}), None),
+        (json!({"from": "22:00", "to": "13:00", "days": ["Mon"]}), Some("2026-01-05T22:00:00Z")),
+        (json!({"from": "1:30", "to": "2:00", "days": ["Sat", "Thu"]}), Some("2026-01-08T01:30:00Z")),
+    ] {
+        let mut case = Case::new(json!({"update": {"versions": "*", "windows": [window]}}), &["1.0.1"]);
+        if let Some(opens) = opens {
+            assert!(case.path().is_empty() && case.status.message.ends_with(opens), "{:?}", case.status);
+            case.now = opens.parse().unwrap();
+        }
+        assert_eq!(case.path(), ["1.0.1"], "{window}");
+    }
+}
+
+#[test]
+fn only_another_package_version_outside_the_policy_downgrades() {
+    for (version, update, expected) in [
+        ("v1.0.0", json!(null), "1.3.0"),
+        ("v1.0.0", json!({"versions": "~1.0"}), "1.3.0"),
+        ("v1.2.0", json!({"versions": "^1"}), "1.3.0"),
+        ("v1.2.0", json!({"versions": "typo"}), "1.3.0"),
+        ("v1.2.0", json!({"versions": "~1.2"}), "1.2.0"),
+        ("v1.2.0", json!(null), "1.2.0"),
+        ("v2.0.0", json!({"versions": "^1"}), "2.0.0"),
+    ] {
+        let mut case = Case::new(json!({"update": {"mode": "Auto", "versions": "^1"}}), VERSIONS);
+        case.path();
+        case.spec = json!({"packageVersion": version, "update": update});
+        assert_eq!(case.step(&Rollout::Installed), expected, "{}", case.spec);
+    }
+    let mut restored = Case::new(json!({"update": {"versions": "^1"}}), &[]);
+    restored.status = restored.status.resumed(&UpdateSpec::of(&restored.spec), "1.3.0");
+    assert_eq!(restored.desired().version, "1.3.0");
+}
+
+#[test]
+fn a_blocked_update_gives_way_to_a_newer_version_or_a_narrower_range() {
+    let mut case = Case::new(json!({"update": {"versions": "*"}}), &["1.0.1"]);
+    assert_eq!([case.step(&Rollout::Installed), case.step(&Rollout::Blocked)], ["1.0.1", "1.0.1"]);
+    case.offers.versions.push(offer("1.0.2", json!({})));
+    assert_eq!([case.step(&Rollout::Progressing), case.step(&Rollout::Blocked)], ["1.0.1", "1.0.2"]);
+    case.spec["update"]["versions"] = json!("1.0.0");
+    assert_eq!(case.step(&Rollout::Blocked), "1.0.0");
+}
+
+#[test]
+fn a_failed_update_is_rolled_back_and_skipped() {
+    let mut case = Case::new(json!({"update": {"versions": "*"}, "autoRollback": {"enabled": true}}), &["1.0.1"]);
+    case.step(&Rollout::Installed);
+    assert_eq!(case.step(&Rollout::Failed("broken".into())), "1.0.0");
+    assert!(case.status.needs_revision());
+    case.status.choose_revision(&[(1, Superseded, "1.0.0"), (2, Deployed, "1.0.0"), (3, Failed, "1.0.1")]);
+    case.step(&Rollout::RollingBack);
+    assert_eq!(case.desired().rollback_to, Some(2));
+    assert!(case.path().is_empty() && case.desired().rollback_to.is_none());
+    assert_eq!(case.status.message, "version 1.0.1 is not installed: it has failed and was rolled back");
+    case.offers.versions.push(offer("1.0.2", json!({})));
+    assert_eq!(case.path(), ["1.0.2"]);
+}
+
+#[test]
+fn a_failed_package_version_is_retried_only_with_other_settings() {
+    let mut case = Case::new(json!({"autoRollback": {"enabled": true}}), &[]);
+    case.spec["packageVersion"] = json!("2.0.0");
+    assert_eq!(case.step(&Rollout::Failed("broken".into())), "1.0.0");
+    case.status.choose_revision(&[(1, Deployed, "1.0.0")]);
+    assert_eq!((case.desired().rollback_to, &*case.desired().refused[0].failure.reason), (None, "UpgradeRolledBack"));
+    (case.generation, case.spec["resourceRequests"]) = (2, json!([]));
+    assert!(case.path().is_empty());
+    case.spec["settings"] = json!({"fixed": true});
+    assert_eq!(case.path(), ["2.0.0"]);
+    assert!(case.status.failed.is_empty() && case.desired().refused.is_empty());
+}
+
+#[test]
+fn only_lasting_degradation_within_the_period_rolls_back() {
+    let degraded = Rollout::Degraded("Pod is crashing".into());
+    // Seconds until it turns Degraded, for how long, whether the spec changed meanwhile, and the rule for downgrades.
+    for (after, lasts, generation, rule, expected) in [
+        (299, 10, 1, json!({"to": "1.0"}), "1.0.0"),
+        (10, 9, 1, json!({}), "1.0.1"),
+        (300, 60, 1, json!({}), "1.0.1"),
+        (10, 60, 2, json!({}), "1.0.1"),
+        (10, 60, 1, json!({"to": "1.0.1"}), "1.0.1"),
+        (10, 60, 1, json!({"maxRollback": 0}), "1.0.1"),
+    ] {
+        let mut case = Case::new(json!({"update": {"versions": "*"}, "autoRollback": {"enabled": true}}), &[]);
+        case.offers.versions.push(rules("1.0.1", &json!({"downgrade": rule})));
+        case.path();
+        case.wait(after);
+        case.generation = generation;
+        case.step(&degraded);
+        case.wait(lasts);
+        assert_eq!(case.step(&degraded), expected, "{after} {lasts} {generation} {rule}");
+    }
+}
