@@ -9,6 +9,7 @@ use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::request::Requests;
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run::RunRecord;
+use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -193,7 +194,7 @@ fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
     let mut desired = desired(&application);
     for (field, hint) in [
         ("settingsVersion", "settings are not converted: write them for the schema of spec.packageVersion"),
-        ("releaseChannel", "spec.packageVersion selects the version"),
+        ("releaseChannel", "to follow a channel, set spec.update.channel"),
     ] {
         if !object["spec"][field].is_null() {
             let failure = Failure::new("FieldHasNoEffect", "has no effect").hint(hint);
@@ -225,10 +226,18 @@ fn desired(application: &Application) -> Desired {
         recorded: status.as_ref().map(recorded).unwrap_or_default(),
         ..Desired::default()
     });
-    if spec.update.as_ref().is_some_and(|update| update.mode != UpdateMode::Manual) {
-        let failure = Failure::new("UpdatesAreManual", "new versions are never installed automatically")
-            .hint("change spec.packageVersion to update");
-        desired.refused.push(RefusedRequest { place: "spec.update".to_owned(), failure });
+    if let Some(update) = &spec.update {
+        let policy = UpdateSpec::of(&json!({"update": update}));
+        let no_source = (!policy.has_policy() && update.mode != UpdateMode::Manual).then(|| {
+            Failure::new("UpdatesAreManual", "it names no versions to follow, so none is installed automatically")
+                .hint("set spec.update.versions or spec.update.channel")
+        });
+        let failure = policy.problem().cloned().or(no_source);
+        desired.refused.extend(failure.map(|failure| RefusedRequest { place: "spec.update".to_owned(), failure }));
+    }
+    if let Some(drift) = &spec.drift_detection {
+        // A change of it starts a reconciliation, which sets up the watches.
+        desired.retry.push_str(&barbless_domain::values::digest(&json!(drift)));
     }
     desired
 }
@@ -549,6 +558,7 @@ impl Cluster {
             keep_transitions(&mut status.conditions, before, now);
             let mut status = status.clone();
             status.suspension_step.clone_from(&before.suspension_step);
+            status.update.clone_from(&before.update);
             // A process that has applied nothing yet leaves what an earlier one has applied.
             if status.current_version.is_some() && status.last_applied_configuration.is_none() {
                 status.last_applied_configuration.clone_from(&before.last_applied_configuration);
@@ -617,6 +627,18 @@ impl Cluster {
     pub async fn persist_suspension_step(&self, id: &ApplicationId, step: Option<DeletionStep>) -> Result<(), Error> {
         let change = |before: &ApplicationStatus, _| {
             Some(ApplicationStatus { suspension_step: step.and_then(word), ..before.clone() }).filter(|it| it != before)
+        };
+        self.change_status(&reference(id), change).await.map(drop)
+    }
+
+    /// Writes `status.update`, beside the rest of the status.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn write_update_status(&self, id: &ApplicationId, update: &UpdateStatus) -> Result<(), Error> {
+        let update = (*update != UpdateStatus::default()).then(|| Box::new(json!(update)));
+        let change = |before: &ApplicationStatus, _| {
+            (before.update != update).then(|| ApplicationStatus { update: update.clone(), ..before.clone() })
         };
         self.change_status(&reference(id), change).await.map(drop)
     }

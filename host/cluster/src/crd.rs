@@ -13,13 +13,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 mod approval;
+mod drift;
 mod module;
 mod settings_from;
+mod update;
 mod verify;
 
 pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval};
+pub use drift::{DriftDetection, DriftMode, IgnoreRule};
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
 pub use settings_from::{SettingsReference, SettingsReferenceKind};
+pub use update::{AutoRollback, BlockOnAlerts, Day, Update, UpdateMode, UpdateWindow};
 pub use verify::{Keyless, SignerIdentity, Verify};
 
 /// Group of the custom resources.
@@ -77,6 +81,7 @@ fn health(_: &mut SchemaGenerator) -> Schema {
     printcolumn(name = "State", type_ = "string", json_path = ".status.summary.state"),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.summary.message"),
     printcolumn(name = "Repository", type_ = "string", json_path = ".spec.packageRepositoryName", priority = "1"),
+    printcolumn(name = "Current", type_ = "string", json_path = ".status.currentVersion.version", priority = "1"),
     printcolumn(
         name = "Installed",
         type_ = "string",
@@ -111,7 +116,7 @@ pub struct ApplicationSpec {
     #[schemars(length(min = 1, max = 253))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_repository_name: Option<String>,
-    /// Release channel that the version came from. Informational only.
+    /// Has no effect. Use `update.channel` to follow a channel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_channel: Option<String>,
     /// Settings of the package.
@@ -130,9 +135,15 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["kind", "name"]))]
     pub resource_requests: Vec<ResourceRequest>,
-    /// Automatic update policy. Has no effect: change `packageVersion` to update.
+    /// Automatic updates. They need `channel` or `versions`, and never change `packageVersion`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<Update>,
+    /// Rollback of failed upgrades.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auto_rollback: Option<AutoRollback>,
+    /// Detection of edited and deleted objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift_detection: Option<DriftDetection>,
 }
 
 /// A maintenance mode.
@@ -186,78 +197,6 @@ pub struct ContainerResources {
     pub resources: Value,
 }
 
-/// An automatic update policy.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Update {
-    /// Which new versions are installed automatically.
-    #[serde(default)]
-    pub mode: UpdateMode,
-    /// Update windows. Empty means any time.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub windows: Vec<UpdateWindow>,
-    /// Alerts that block an update.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub block_on_alerts: Option<BlockOnAlerts>,
-}
-
-/// Which new versions are installed automatically.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum UpdateMode {
-    /// Patch versions.
-    #[default]
-    AutoPatch,
-    /// All versions.
-    Auto,
-    /// None.
-    Manual,
-}
-
-/// A time window for updates.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct UpdateWindow {
-    /// Start, `HH:MM` in UTC.
-    #[schemars(regex(pattern = r"^(?:\d|[01]\d|2[0-3]):[0-5]\d$"))]
-    pub from: String,
-    /// End, `HH:MM` in UTC.
-    #[schemars(regex(pattern = r"^(?:\d|[01]\d|2[0-3]):[0-5]\d$"))]
-    pub to: String,
-    /// Days of the week; all if empty.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub days: Vec<Day>,
-}
-
-/// A day of the week.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[expect(missing_docs, reason = "the days speak for themselves")]
-pub enum Day {
-    Mon,
-    Tue,
-    Wed,
-    Thu,
-    Fri,
-    Sat,
-    Sun,
-}
-
-/// Alerts that block an update.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct BlockOnAlerts {
-    /// Whether alerts block updates.
-    #[serde(default)]
-    pub enabled: bool,
-    /// Alerts up to this severity level block updates; 0 is the most severe.
-    #[serde(default = "BlockOnAlerts::default_severity")]
-    #[schemars(range(min = 0, max = 9))]
-    pub severity: i32,
-}
-
-impl BlockOnAlerts {
-    fn default_severity() -> i32 {
-        4
-    }
-}
-
 /// The observed state of an application.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -300,6 +239,11 @@ pub struct ApplicationStatus {
     /// The request that waits for an ApplicationApproval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_approval: Option<PendingApproval>,
+    /// Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
+    /// the `failed` versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
+    pub update: Option<Box<Value>>,
     /// The most recent hook runs as of the last status change, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recent_runs: Vec<RecentRun>,
@@ -539,6 +483,30 @@ pub struct PackageRepositorySpec {
     /// Requires a cosign signature for every bundle.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verify: Option<Verify>,
+    /// Helm charts below `registry.repo`, as `helm push` stores them. If set, the registry is not scanned for packages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub charts: Vec<RepositoryChart>,
+}
+
+/// A Helm chart in a registry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RepositoryChart {
+    /// Name of the chart.
+    #[schemars(regex(pattern = r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"))]
+    pub name: String,
+    /// Semver range of the versions to offer. A scan downloads each of them once. Defaults to all but pre-releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub versions: Option<String>,
+}
+
+/// A Secret in the operator's namespace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SecretReference {
+    /// Name of the Secret.
+    #[schemars(regex(pattern = r"^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$"))]
+    pub name: String,
 }
 
 impl PackageRepositorySpec {
@@ -568,6 +536,10 @@ pub struct Registry {
     /// Password for the registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
+    /// A Secret in the operator's namespace with `.dockerconfigjson`, or `username` and `password`. It overrides the other
+    /// credentials.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretReference>,
     /// Namespaces in which templates get the credentials, for image pull secrets; `*` is a wildcard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub share_credentials_with: Vec<String>,

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 
 use crate::Cluster;
 use crate::error::Error;
-use crate::request::{Target, annotation};
+use crate::request::{Target, annotation, metadata};
 
 const MANAGER: &str = "barbless";
 /// Tells two processes of one name apart, such as a container and the one that it is restarted as.
-const PROCESS: &str = "barbless.dev/process";
+pub const PROCESS_ANNOTATION: &str = "barbless.dev/process";
 
 /// Who wants which Lease.
 #[derive(Debug, Clone)]
@@ -50,24 +50,71 @@ pub struct Lease {
     object: Value,
 }
 
+impl Lease {
+    fn of(claim: &Claim, object: Value) -> Self {
+        let (spec, process) = (&object["spec"], annotation(&object, PROCESS_ANNOTATION));
+        let found = match spec["holderIdentity"].as_str().unwrap_or_default() {
+            _ if object.is_null() => Found::Nothing,
+            "" => Found::Released,
+            holder if holder == claim.identity && process == Some(&claim.process) => Found::Mine,
+            holder => Found::Held {
+                renewal: format!("{holder} {}", spec["renewTime"]),
+                duration: spec["leaseDurationSeconds"].as_u64().map_or(claim.duration, Duration::from_secs),
+            },
+        };
+        Self { found, object }
+    }
+
+    /// A Lease that does not exist.
+    #[must_use]
+    pub fn absent() -> Self {
+        Self { found: Found::Nothing, object: Value::Null }
+    }
+
+    /// Its annotations.
+    #[must_use]
+    pub fn annotations(&self) -> BTreeMap<String, String> {
+        serde_json::from_value(self.object["metadata"]["annotations"].clone()).unwrap_or_default()
+    }
+}
+
 impl Cluster {
     /// Reads the Lease of a claim.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn lease(&self, claim: &Claim) -> Result<Lease, Error> {
-        let object = self.get(&claim.target()).await?.unwrap_or_default();
-        let spec = &object["spec"];
-        let found = match spec["holderIdentity"].as_str().unwrap_or_default() {
-            _ if object.is_null() => Found::Nothing,
-            "" => Found::Released,
-            holder if holder == claim.identity && annotation(&object, PROCESS) == Some(&claim.process) => Found::Mine,
-            holder => Found::Held {
-                renewal: format!("{holder} {}", spec["renewTime"]),
-                duration: spec["leaseDurationSeconds"].as_u64().map_or(claim.duration, Duration::from_secs),
-            },
-        };
-        Ok(Lease { found, object })
+        Ok(Lease::of(claim, self.get(&claim.target()).await?.unwrap_or_default()))
+    }
+
+    /// Reads all Leases in the namespace of a claim at one moment, by name.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn leases(&self, claim: &Claim) -> Result<BTreeMap<String, Lease>, Error> {
+        let objects = self.list(&claim.target().gvk, Some(&claim.namespace), "").await?;
+        let named =
+            |object: Value| (metadata(&object, "name").unwrap_or_default().to_owned(), Lease::of(claim, object));
+        Ok(objects.into_iter().map(named).collect())
+    }
+
+    /// Sets an annotation on the Lease of another process. False if somebody wrote it since it was read.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn annotate_lease(&self, claim: &Claim, lease: &Lease, name: &str, value: &str) -> Result<bool, Error> {
+        let mut annotations = lease.annotations();
+        annotations.insert(name.to_owned(), value.to_owned());
+        self.write_lease(claim, lease, &annotations, &lease.object["spec"]).await
+    }
+
+    /// Marks a Lease as released, whoever holds it. False if somebody wrote it since it was read.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn clear_lease(&self, claim: &Claim, lease: &Lease) -> Result<bool, Error> {
+        let spec = json!({"leaseTransitions": lease.object["spec"]["leaseTransitions"]});
+        self.write_lease(claim, lease, &BTreeMap::new(), &spec).await
     }
 
     /// Takes or renews a Lease. False if somebody else wrote it since it was read.
@@ -85,7 +132,7 @@ impl Cluster {
             "leaseTransitions": before["leaseTransitions"].as_u64().map_or(0, |count| count + u64::from(!renews)),
         });
         let mut annotations = claim.annotations.clone();
-        annotations.insert(PROCESS.to_owned(), claim.process.clone());
+        annotations.insert(PROCESS_ANNOTATION.to_owned(), claim.process.clone());
         self.write_lease(claim, lease, &annotations, &spec).await
     }
 
@@ -97,8 +144,7 @@ impl Cluster {
         // A renewal that was on its way may arrive between the read and the write.
         for _ in 0..crate::limits::CONFLICT_RETRIES {
             let lease = self.lease(claim).await?;
-            let spec = json!({"leaseTransitions": lease.object["spec"]["leaseTransitions"]});
-            if lease.found != Found::Mine || self.write_lease(claim, &lease, &BTreeMap::new(), &spec).await? {
+            if lease.found != Found::Mine || self.clear_lease(claim, &lease).await? {
                 break;
             }
         }

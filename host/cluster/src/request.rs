@@ -308,6 +308,19 @@ impl Cluster {
         self.patch_with(ACTION, target, subresource, &params, &Patch::Apply(object)).await
     }
 
+    /// What [`Self::apply_in`] would make of an object.
+    pub(crate) async fn dry_apply_in(
+        &self,
+        target: &Target<'_>,
+        manager: &str,
+        force: bool,
+        object: &Value,
+    ) -> Result<Value, Error> {
+        let params =
+            PatchParams { dry_run: true, force, field_manager: Some(manager.to_owned()), field_validation: None };
+        self.patch_with("apply", target, None, &params, &Patch::Apply(object)).await
+    }
+
     /// Merges a patch into an object.
     pub(crate) async fn merge_in(&self, target: &Target<'_>, manager: &str, patch: &Value) -> Result<Value, Error> {
         let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };

@@ -29,6 +29,7 @@ mod bindings;
 mod capabilities;
 pub(crate) mod crds;
 mod delete_hooks;
+mod drift;
 pub mod dry_run;
 pub mod external;
 mod filter_retries;
@@ -116,6 +117,11 @@ impl Handle {
     #[must_use]
     pub fn state(&self) -> Arc<App> {
         self.state.copy()
+    }
+
+    /// Reads its state without copying it.
+    pub fn read<T>(&self, look: impl FnOnce(&App) -> T) -> T {
+        self.state.read(look)
     }
 
     /// Its own values, once it has had valid settings.
@@ -364,6 +370,7 @@ impl Driver {
         self.context.instance.data().wanted = desired.settings.clone();
         self.context.instance.data().wanted_version = Some(desired.version.clone());
         self.context.instance.data().take_over = desired.take_over;
+        self.context.instance.data().field_conflicts.clone_from(&desired.field_conflicts);
         self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
         self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
         // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
@@ -372,6 +379,16 @@ impl Driver {
         if is_first && desired.deleting {
             *self.context.instance.deletion_step.lock().await = desired.deletion_step;
         }
+    }
+
+    fn report_missing_package(&self) {
+        let Some(why) = self.state.read(|app| app.deleted_without_package().cloned()) else { return };
+        let message = format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
+        let (context, busy) = (Arc::clone(&self.context), Arc::clone(&self.busy));
+        tokio::spawn(async move {
+            report::warn(&context, Failure::new("DeleteHooksNotRun", message)).await;
+            drop(busy);
+        });
     }
 
     fn perform(&mut self, effect: Effect) {
@@ -394,6 +411,9 @@ impl Driver {
             effect => {
                 let Some(ticket) = effect.ticket() else { return };
                 self.state.read(|app| self.context.instance.approval.observe(app));
+                if matches!(effect, Effect::Uninstall { .. }) {
+                    self.report_missing_package();
+                }
                 let stop = Stop::default();
                 self.flying.insert(ticket, stop.clone());
                 let span = self.spans.of(&effect);
@@ -472,7 +492,7 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
     fn done(result: Result<(), Failure>) -> Answer {
         result.map_or_else(Answer::Failed, |()| Answer::Done)
     }
-    // These only read, so they can be dropped at any point: a registry that hangs does not hold up a newer wish.
+    // These only read, or write with a precondition, so they can be dropped at any point: a registry that hangs does not hold up a newer wish.
     let droppable = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. });
     let dropped = droppable.then(|| stop.token.clone());
     let work = match effect {
@@ -506,7 +526,7 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             release::apply(&context, decisions, &stop.token).await
         }),
         Effect::CheckDrift { .. } => {
-            boxed(async move { release::missing(&context).await.map_or_else(Answer::Failed, Answer::Missing) })
+            boxed(async move { drift::check(&context).await.map_or_else(Answer::Failed, Answer::Missing) })
         }
         Effect::PinRollback { .. } => {
             boxed(async move { requests::pin_rollback(&context).await.unwrap_or_else(Answer::Failed) })

@@ -182,6 +182,13 @@ impl Redactor {
         failure.hint.iter_mut().chain([&mut failure.message]).for_each(|text| self.redact(text));
     }
 
+    /// Adds the secret settings and Secrets of a revision.
+    pub fn add_record(&self, record: &barbless_cluster::Record, package: Option<&Package>) {
+        self.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
+        self.add_settings(&record.settings, package);
+        self.add_objects(record.objects.iter().map(|it| &it.object));
+    }
+
     /// Redacts all free text on its way to the status, Events and queue views.
     pub(crate) fn redact_event(&self, event: &mut Event) {
         match event {

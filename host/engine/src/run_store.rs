@@ -22,10 +22,12 @@ use disk::{Disk, Job, NewRecord};
 
 mod archive;
 mod disk;
+mod recording;
 pub mod shown;
 
 pub use archive::Archive;
 pub use archive::component_digest;
+pub use recording::Recording;
 
 /// Records that wait for the disk. A disk that is further behind loses records; memory still has them.
 const UNWRITTEN: usize = 1024;

@@ -4,6 +4,7 @@
 //! Verdicts are kept, not objects. The exception is an object whose check read the clock or ran out of time: it is judged
 //! again every [`HEALTH_RECHECK`].
 
+mod fingerprints;
 mod observe;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
+use self::fingerprints::Fingerprints;
 use super::Context;
 use super::instance::LinkedComponent;
 use crate::health::{Assessed, Assessor, Component, summarize};
@@ -32,6 +34,7 @@ use crate::health::{Assessed, Assessor, Component, summarize};
 pub(super) struct Monitor {
     /// Of the release and of the components that judge it: verdicts are valid for these alone.
     digests: Vec<String>,
+    detects_drift: bool,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -39,17 +42,19 @@ pub(super) struct Monitor {
 pub fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObject]) {
     let components = context.instance.current().map(|package| package.assessors.clone()).unwrap_or_default();
     let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
+    let detects_drift = context.instance.data().drift.is_some();
     let mut monitor = context.instance.monitor();
-    if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests) {
+    if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests && monitor.detects_drift == detects_drift) {
         return;
     }
-    // Kinds without a check have no verdict and do not count.
-    let judged = objects.iter().filter(|one| {
-        context.services.health.covers(&one.object)
-            || (!components.is_empty() && Assessor::is_for_components(&one.object))
+    // Kinds without a check have no verdict and do not count. Only drift detection watches them.
+    let watched = objects.iter().filter_map(|one| {
+        let is_judged = context.services.health.covers(&one.object)
+            || (!components.is_empty() && Assessor::is_for_components(&one.object));
+        (is_judged || detects_drift).then(|| (one.clone(), is_judged))
     });
-    let task = tokio::spawn(run(Arc::clone(context), judged.cloned().collect(), components));
-    *monitor = Some(Monitor { digests, _task: AbortOnDropHandle::new(task) });
+    let task = tokio::spawn(run(Arc::clone(context), watched.collect(), components, detects_drift));
+    *monitor = Some(Monitor { digests, detects_drift, _task: AbortOnDropHandle::new(task) });
 }
 
 /// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
@@ -70,9 +75,15 @@ pub fn stop(context: &Context) {
     *context.instance.monitor() = None;
 }
 
-async fn run(context: Arc<Context>, objects: Vec<ReleaseObject>, components: Vec<Arc<LinkedComponent>>) {
+/// Each object comes with whether its health counts.
+async fn run(
+    context: Arc<Context>,
+    objects: Vec<(ReleaseObject, bool)>,
+    components: Vec<Arc<LinkedComponent>>,
+    detects_drift: bool,
+) {
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
-    let judge = Judge { context: &context, components: &components };
+    let judge = Judge { context: &context, components: &components, detects_drift };
     let (specs, mut selections) = judge.select(objects).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
         let cluster = context.services.cluster.clone();
@@ -98,7 +109,12 @@ async fn run(context: Arc<Context>, objects: Vec<ReleaseObject>, components: Vec
             }
         }
         tokio::select! {
-            Some((index, seen)) = events.next() => selections[index].take(seen, &judge).await,
+            Some((index, seen)) = events.next() => {
+                if detects_drift && selections[index].fingerprints.note(&seen) {
+                    let _ = context.events.send(Event::ObjectsTouched).await;
+                }
+                selections[index].take(seen, &judge).await;
+            }
             () = moment(tell_at) => {}
             () = moment(recheck_at) => {
                 for selection in &mut selections {
@@ -125,6 +141,7 @@ struct Selection {
     resources: Vec<Resource>,
     /// While a list is under way: the resources that it has had.
     listed: Option<BTreeSet<usize>>,
+    fingerprints: Fingerprints,
 }
 
 struct Resource {
@@ -199,23 +216,29 @@ impl Resource {
 struct Judge<'a> {
     context: &'a Context,
     components: &'a [Component<'a>],
+    detects_drift: bool,
 }
 
 impl Judge<'_> {
-    async fn select(&self, mut objects: Vec<ReleaseObject>) -> (Vec<WatchSpec>, Vec<Selection>) {
-        objects.sort_by(|one, other| one.target.name.cmp(&other.target.name));
-        let mut groups: BTreeMap<(Gvk, String), Vec<Resource>> = BTreeMap::new();
-        for ReleaseObject { target, object, .. } in objects {
-            let absent = self.context.services.health.absent(&object, self.components).await;
-            let resource = Resource { name: target.name, absent, live: None, kept: None };
-            groups.entry((target.gvk, target.namespace)).or_default().push(resource);
+    async fn select(&self, mut objects: Vec<(ReleaseObject, bool)>) -> (Vec<WatchSpec>, Vec<Selection>) {
+        objects.sort_by(|one, other| one.0.target.name.cmp(&other.0.target.name));
+        let mut groups: BTreeMap<(Gvk, String), (Vec<Resource>, Fingerprints)> = BTreeMap::new();
+        for (ReleaseObject { target, object, .. }, is_judged) in objects {
+            let (resources, fingerprints) = groups.entry((target.gvk, target.namespace)).or_default();
+            if self.detects_drift {
+                fingerprints.add(&target.name);
+            }
+            if is_judged {
+                let absent = self.context.services.health.absent(&object, self.components).await;
+                resources.push(Resource { name: target.name, absent, live: None, kept: None });
+            }
         }
         let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.label());
-        let selections = groups.into_iter().map(|((gvk, namespace), mut resources)| {
+        let selections = groups.into_iter().map(|((gvk, namespace), (mut resources, fingerprints))| {
             let labels = Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() });
             let spec = WatchSpec { labels, ..WatchSpec::all(gvk, Some(namespace).filter(|it| !it.is_empty())) };
             resources.shrink_to_fit();
-            (spec, Selection { resources, listed: Some(BTreeSet::new()) })
+            (spec, Selection { resources, listed: Some(BTreeSet::new()), fingerprints })
         });
         selections.unzip()
     }

@@ -218,6 +218,12 @@ pub(super) struct Data {
     pub(super) released_settings: Value,
     /// The take-over annotation as it was seen last.
     pub(super) take_over: bool,
+    /// The field-conflicts annotation as it was seen last.
+    pub(super) field_conflicts: String,
+    /// `spec.driftDetection`, if it is on.
+    pub(super) drift: Option<Arc<barbless_domain::drift::DriftPolicy>>,
+    /// The edits that were last reported.
+    pub(super) edited: Vec<String>,
     /// The values of the adopted Helm release; they lie beneath `spec.settings`.
     pub(super) helm_values: serde_json::Map<String, Value>,
     /// The `Application` is being deleted or suspended.

@@ -60,11 +60,8 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     policy::admit(context, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
     permission_approval::check(context, &loaded.package).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
-    let redactor = &context.instance.redactor;
     for record in deployed.into_iter().chain(history.last()) {
-        redactor.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
-        redactor.add_settings(&record.settings, Some(&loaded.package));
-        redactor.add_objects(record.objects.iter().map(|it| &it.object));
+        context.instance.redactor.add_record(record, Some(&loaded.package));
     }
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
     let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;

@@ -162,6 +162,12 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
 
 /// Renders with the current values and makes the plan.
 pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over: bool) -> Result<Rendered, Failure> {
+    if context.instance.data().drift.is_none() {
+        super::drift::report_edits(context, Vec::new()).await;
+    } else {
+        // The rules may have changed.
+        let _ = context.events.send(Event::ObjectsTouched).await;
+    }
     let mut planned = planned(context, maintenance, take_over).await?;
     if let Some(last) =
         planned.last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed)
@@ -383,6 +389,9 @@ async fn roll_back_to(
     let plan = Arc::new(plan(context, &grant, input).await?);
     Box::pin(policy::check_plan(context, &grant, &plan)).await?;
     Box::pin(super::approval::check(context, &plan, &[])).await?;
+    // If the version goes back too, there is nothing to hold against, and a later upgrade must not be taken for that.
+    let is_wanted = context.instance.data().wanted_version.as_ref() == Some(&target.package.1);
+    let follows_version = is_wanted && (last.package.1 != target.package.1 || last.rollback_of == Some(revision));
     let revision = NewRevision {
         plan: &plan,
         action: history::Action::Rollback,
@@ -393,7 +402,7 @@ async fn roll_back_to(
         now: Timestamp::now(),
         rollback_of: Some(revision),
         // As long as just that is rendered, the rollback holds.
-        set_aside: Some(last.set_aside.as_deref().unwrap_or(&last.digest)),
+        set_aside: last.set_aside.as_deref().or((!follows_version).then_some(&last.digest)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
@@ -415,6 +424,7 @@ async fn deploy(
     token: &CancellationToken,
 ) -> Result<(), Stopped> {
     let mut rules = conflict::read(decisions.field_conflicts)?;
+    rules.extend(context.instance.data().drift.iter().flat_map(|it| it.apply_rules(&plan.objects)));
     rules.extend_from_slice(restoring_rules);
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
@@ -594,8 +604,9 @@ pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
         Ok(kinds) => kinds,
         Err(problem) => {
             // A list that cannot be read keeps no application alive.
-            tracing::error!(application = %context.instance.id, %problem, "orphan resources are not deleted");
-            context.notice(Notice::Progress { text: format!("orphan resources are not deleted: {problem}") });
+            let message = format!("orphan resources are not deleted: {problem}");
+            super::report::warn(context, Failure::new(&problem.reason, &message)).await;
+            context.notice(Notice::Progress { text: message });
             return Ok(());
         }
     };

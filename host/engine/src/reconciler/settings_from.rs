@@ -1,9 +1,11 @@
 //! Reads and watches the sources of `spec.settingsFrom`, and gives the loop the merged settings.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
+use barbless_domain::drift::DriftPolicy;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
 use barbless_domain::values::SETTINGS;
@@ -81,6 +83,10 @@ impl SpecObserver {
         }
         if desired.generation != self.desired.generation {
             self.merged = None;
+        }
+        if let Some(context) = self.handle.context.upgrade() {
+            let policy = DriftPolicy::of(&serde_json::json!(seen.application.spec.drift_detection));
+            context.instance.data().drift = policy.map(Arc::new);
         }
         if sources != self.sources
             && let Some(context) = self.handle.context.upgrade()

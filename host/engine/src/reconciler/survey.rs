@@ -42,6 +42,9 @@ async fn exercise(context: &Arc<Context>, version: &str, settings: Value) -> Res
         webhooks(context).await?;
     }
     package::configure(context, settings).await?;
+    if let Err(problem) = barbless_domain::values::orphan_kinds(&context.instance.documents().0) {
+        context.notice(Notice::Progress { text: format!("warning: a deletion would purge no orphans: {problem}") });
+    }
     if let Err(failure) = dry_run::snapshots(context).await {
         warn(context, &failure.message);
     }

@@ -92,19 +92,8 @@ impl Archive {
             };
             snapshots.insert(binding.clone(), state);
         }
-        let seed = outline.seed().ok_or_else(|| self.damaged("the seed is invalid"))?;
-        Ok(Some(RunInput {
-            hook: record.hook.clone(),
-            trigger: record.trigger.clone(),
-            attempt: record.attempt,
-            dry_run: outline.dry_run,
-            instance: outline.instance.clone(),
-            values: self.json(&outline.values)?,
-            settings: self.json(&outline.settings)?,
-            snapshots,
-            now_unix_ms: record.started_unix_ms,
-            seed,
-        }))
+        let input = input_of(record, self.json(&outline.values)?, self.json(&outline.settings)?, snapshots);
+        input.map(Some).ok_or_else(|| self.damaged("the seed is invalid"))
     }
 
     /// The limits of a run that differed from the defaults. They are kept as long as its input.
@@ -162,6 +151,27 @@ impl Archive {
     fn damaged(&self, what: &str) -> RunsError {
         RunsError::Damaged { path: self.place.clone(), why: format!("an input is corrupt: {what}") }
     }
+}
+
+/// `None` if the seed of the record is invalid.
+pub(super) fn input_of(
+    record: &RunRecord,
+    values: Arc<Value>,
+    settings: Arc<Value>,
+    snapshots: BTreeMap<String, SnapshotState>,
+) -> Option<RunInput> {
+    Some(RunInput {
+        hook: record.hook.clone(),
+        trigger: record.trigger.clone(),
+        attempt: record.attempt,
+        dry_run: record.input.dry_run,
+        instance: record.input.instance.clone(),
+        values,
+        settings,
+        snapshots,
+        now_unix_ms: record.started_unix_ms,
+        seed: record.input.seed()?,
+    })
 }
 
 /// The digest of a component, as records have it.
