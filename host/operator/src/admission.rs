@@ -1,14 +1,14 @@
-//! The validating webhook for Applications. It gathers facts for [`barbless_domain::admission`], asks `check-settings`, and
+//! The validating webhook for Applications and ModuleConfigs. It gathers facts for [`barbless_domain::admission`], asks `check-settings`, and
 //! writes nothing, so every replica serves it.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use axum::extract::{DefaultBodyLimit, RawQuery, State};
+use axum::extract::{DefaultBodyLimit, State};
 use axum::{Json, Router};
 use barbless_cluster::User;
-use barbless_domain::admission::{self, Decision, Facts};
+use barbless_domain::admission::{self, Decision, Facts, Review};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
@@ -27,13 +27,14 @@ use barbless_sandbox::share::Pool;
 use barbless_sandbox::{Sandbox, Verdict, World};
 use futures::FutureExt as _;
 use serde_json::{Value, json};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::catalog::api_failure;
 use crate::shared::Shared;
 use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 
+mod module_configs;
 mod request;
 mod sources;
 
@@ -76,20 +77,25 @@ pub fn router(shared: Arc<Shared>) -> Router {
     };
     Router::new()
         .route(PATH, axum::routing::post(answer))
+        .route(module_configs::PATH, axum::routing::post(answer))
         .layer(DefaultBodyLimit::max(REVIEW_BYTES))
         .with_state(Arc::new(webhook))
 }
 
 async fn answer(
     State(webhook): State<Arc<Webhook>>,
-    RawQuery(query): RawQuery,
+    uri: axum::http::Uri,
     Json(review): Json<AdmissionReview>,
 ) -> Json<Value> {
     let Request { uid, operation, user_info, object, old_object } = review.request;
-    let patience = patience(query.as_deref().unwrap_or_default());
+    let patience = patience(uri.query().unwrap_or_default());
     let decided = match (operation.as_str(), object, old_object) {
         ("CREATE", Some(new), old @ None) | ("UPDATE", Some(new), old @ Some(_)) => {
-            webhook.review(RawReview { new, old }, &user_info, patience).boxed().await
+            let raw = RawReview { new, old };
+            match uri.path() {
+                module_configs::PATH => module_configs::review(&webhook, raw, patience).boxed().await,
+                _ => webhook.review(raw, &user_info, patience).boxed().await,
+            }
         }
         ("DELETE" | "CONNECT", ..) => Ok(Decision::default()),
         _ => Err(Failure::new("BadReview", "the objects of the request do not match its operation")),
@@ -107,7 +113,7 @@ async fn answer(
         let (code, reason) = if passes { (503, "ServiceUnavailable") } else { (400, "BadRequest") };
         response["status"] = json!({"code": code, "reason": reason, "message": printable(&decision.message(), true)});
         let reasons: Vec<_> = decision.violations.iter().map(|it| &it.failure.reason).collect();
-        tracing::info!(uid, ?reasons, "an Application is refused");
+        tracing::info!(uid, ?reasons, "a request is refused");
     }
     Json(json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response}))
 }
@@ -143,6 +149,20 @@ fn is_small(source: &PackageSource) -> bool {
 }
 
 impl Webhook {
+    /// Builds the values of a review. The permit stands for their memory.
+    async fn parse(
+        &self,
+        raw: RawReview,
+        deadline: Instant,
+    ) -> Result<(Review, Option<OwnedSemaphorePermit>), Failure> {
+        let parse = async {
+            let (nodes, raw) = bounded(&self.threads, move || Ok((raw.nodes()?, raw))).await?;
+            let held = Arc::clone(&self.nodes).acquire_many_owned(nodes.max(ALL_NODES / REVIEWS)).await.ok();
+            bounded(&self.threads, move || Ok((raw.parse()?, held))).await
+        };
+        by(deadline, "waiting for other reviews", parse.boxed()).await
+    }
+
     async fn review(self: &Arc<Self>, raw: RawReview, user: &User, patience: Duration) -> Result<Decision, Failure> {
         let Shared { config, cluster, fleet, .. } = &*self.shared;
         let Metadata { namespace, name, .. } = &raw.new.metadata;
@@ -155,12 +175,7 @@ impl Webhook {
         let id = ApplicationId::new(namespace, name).or_else(|_| ApplicationId::new(namespace, "unnamed"));
         let id = id.map_err(|bad| Failure::new("BadName", bad.to_string()))?;
         let (downloads_end, deadline) = (Instant::now() + patience / 2, Instant::now() + patience);
-        let parse = async {
-            let (nodes, raw) = bounded(&self.threads, move || Ok((raw.nodes()?, raw))).await?;
-            let held = Arc::clone(&self.nodes).acquire_many_owned(nodes.max(ALL_NODES / REVIEWS)).await;
-            bounded(&self.threads, move || Ok((raw.parse()?, held))).await
-        };
-        let (review, held) = by(deadline, "waiting for other reviews", parse.boxed()).await?;
+        let (review, held) = self.parse(raw, deadline).await?;
         // Different texts can be the same settings: none and `{}`.
         if let Some(decision) = review.triage() {
             return Ok(decision);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::repository::Repository;
@@ -31,11 +31,13 @@ use signature::Verifier;
 
 mod archive;
 pub mod controller;
+mod credentials;
 mod disk;
 mod folders;
 pub mod image;
 pub mod layout;
 mod memory;
+pub(crate) mod offers;
 pub mod push;
 mod reach;
 pub mod registry;
@@ -63,10 +65,15 @@ struct Inner {
     /// The newest spec of each PackageRepository. That of a deleted one stays: its applications still render.
     remotes: Mutex<BTreeMap<String, Arc<Remote>>>,
     changes: watch::Sender<u64>,
+    /// Where the Secrets of repositories are.
+    namespace: OnceLock<String>,
+    offers: OnceLock<offers::Reflectors>,
 }
 
-/// One generation of a PackageRepository.
+/// One generation of a PackageRepository, with one set of credentials.
 struct Remote {
+    /// Differs from that of its predecessors.
+    serial: u64,
     repository: Repository,
     registry: OnceCell<Registry>,
     verifier: Option<Result<Arc<Verifier>, Failure>>,
@@ -77,6 +84,24 @@ impl Remote {
     async fn registry(&self) -> Result<&Registry, Failure> {
         let access = self.repository.access.clone()?;
         self.registry.get_or_try_init(|| blocking(move || Registry::new(access))).await
+    }
+
+    /// The tag of a version. Helm writes it as Chart.yaml has the version, which is usually without `v`.
+    async fn tag_of(&self, id: &VersionId) -> Result<String, Failure> {
+        let tag = id.tag();
+        if self.repository.charts().len() == 0 {
+            return Ok(tag);
+        }
+        let plain = tag.trim_start_matches('v').to_owned();
+        if self.repository.discovered(id.package(), &plain).is_none()
+            || !self.repository.charts().any(|it| it == id.package())
+        {
+            return Err(Failure::new(registry::NOT_FOUND, "it is not in spec.charts of the PackageRepository"));
+        }
+        match self.registry().await?.read(id.package(), Part::Tag(&plain)).await {
+            Err(failure) if failure.reason == registry::NOT_FOUND => Ok(tag),
+            found => found.map(|_| plain),
+        }
     }
 
     /// Who signed one of these digests: those of an index and of the manifest in it. `None` if nobody has to.
@@ -111,8 +136,8 @@ impl Catalogue {
     #[must_use]
     pub fn new(cluster: Cluster, folders: Vec<PathBuf>, cache: Option<PathBuf>) -> Self {
         let disk = cache.map(|folder| Disk { folder, bytes_max: CACHE_BYTES });
-        let (memory, remotes, changes) = Default::default();
-        Self(Arc::new(Inner { cluster, folders, disk, memory, remotes, changes }))
+        let (memory, remotes, changes, namespace, offers) = Default::default();
+        Self(Arc::new(Inner { cluster, folders, disk, memory, remotes, changes, namespace, offers }))
     }
 
     /// The bundles of a package. No repository is [`LOCAL`].
@@ -177,17 +202,18 @@ impl Catalogue {
             Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
                 .hint("`kubectl get packagerepositories` lists the valid values of spec.packageRepositoryName")
         })?;
-        let remote = self.remote(Repository::of(&object));
+        let remote = self.remote(self.with_credentials(Repository::of(&object)).await);
         let address = remote.repository.access.clone()?.address();
         let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
         let pin = published.and_then(|it| Some(Published::of(&it)?.pin(&address)?.to_owned()));
-        let origin = format!("{} {}", remote.repository.meta.uid, remote.repository.generation);
+        let origin = format!("{} {}", remote.repository.meta.uid, remote.serial);
         required.clone_from(&remote.repository.verification);
         let wanted = Wanted { id: id.clone(), origin, digest: pin.clone(), verification: required.clone() };
         let disk = disk.clone();
         let fetch = async move {
             let _turn = remote.downloads.acquire().await;
-            let (store, tag) = (remote.registry().await?, id.tag());
+            let store = remote.registry().await?;
+            let tag = if pin.is_some() { String::new() } else { remote.tag_of(&id).await? };
             let root = pin.as_deref().map_or(Part::Tag(&tag), Part::Manifest);
             let scope = format!("{} {address}", id.repository());
             let ((source, signer), digest) = match &disk {
@@ -204,13 +230,16 @@ impl Catalogue {
         let mut remotes = locked(&self.0.remotes);
         let known = remotes.get(&repository.meta.name);
         if let Some(known) = known.filter(|it| {
-            it.repository.meta.uid == repository.meta.uid && it.repository.generation >= repository.generation
+            let Repository { meta, generation, access, .. } = &it.repository;
+            let is_same = *generation == repository.generation && *access == repository.access;
+            meta.uid == repository.meta.uid && (*generation > repository.generation || is_same)
         }) {
             return Arc::clone(known);
         }
         let verifier = repository.verification.as_ref().map(|it| Verifier::new(it).map(Arc::new));
         let downloads = Semaphore::new(DOWNLOADS);
-        let remote = Arc::new(Remote { repository, registry: OnceCell::new(), verifier, downloads });
+        let serial = known.map_or(0, |it| it.serial + 1);
+        let remote = Arc::new(Remote { serial, repository, registry: OnceCell::new(), verifier, downloads });
         // A typing error in the spec must not take the addresses of their images from running applications.
         if remote.repository.access.is_ok() {
             remotes.insert(remote.repository.meta.name.clone(), Arc::clone(&remote));

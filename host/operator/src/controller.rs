@@ -1,7 +1,8 @@
 //! Runs many applications of many packages on a cluster.
 //!
 //! Every replica watches Applications, its configuration and the version of the cluster. The one that holds the Lease also
-//! runs a loop for each application ([`Fleet`]). A process leads once: when it loses the Lease, it ends.
+//! runs the modules, the scans and a loop for each application ([`Fleet`]). With shards, all replicas divide the
+//! applications. A process that loses a Lease ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +15,10 @@ use barbless_engine::reconciler::{Library, Services};
 use barbless_engine::report::Report;
 use barbless_engine::run_store::RunLog;
 use barbless_sandbox::Sandbox;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::catalog::Catalogue;
 use crate::config::Config;
@@ -28,10 +31,13 @@ use election::Election;
 pub(crate) mod applications;
 mod approvals;
 mod election;
+mod platform;
 mod probes;
 mod record_key;
+mod shards;
 mod supervisor;
 mod surroundings;
+mod updates;
 mod waiting;
 mod webhooks;
 
@@ -61,7 +67,20 @@ impl Operator {
     /// # Errors
     /// If its configuration is not valid, its data folder is not usable, or the cluster does not answer or has no
     /// Applications.
-    pub async fn start(client: kube::Client, sandbox: Sandbox, mut config: Config) -> Result<Self, Report> {
+    pub async fn start(client: kube::Client, sandbox: Sandbox, config: Config) -> Result<Self, Report> {
+        Self::start_sharded(client, sandbox, config, 1).await
+    }
+
+    /// The same for an operator whose replicas divide the namespaces in this many shards.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_sharded(
+        client: kube::Client,
+        sandbox: Sandbox,
+        mut config: Config,
+        shards: u32,
+    ) -> Result<Self, Report> {
         let metrics = Metrics::default();
         let probes = probes::Probes::start(config.listen, &metrics).await?;
         let cluster = Cluster::new(metrics.process().metered(&client));
@@ -95,15 +114,26 @@ impl Operator {
             // Leaders write one after the other, so each goes on at once with a release that the one before had begun.
             owner: format!("holder of Lease {}/{LEASE}", config.namespace),
             // Each application gets that of its namespace.
-            platform: tokio::sync::watch::Sender::default().subscribe(),
+            platform: watch::Sender::default().subscribe(),
         });
         let bundles = config.data_dir.as_ref().map(|dir| dir.join("bundles"));
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
+        catalogue.read_secrets_in(&config.namespace);
         let endpoint = https.as_ref().map(server::Server::endpoint);
         let registrar = Arc::new(Registrar::new(services.cluster.clone(), &config.namespace, endpoint));
-        let (being_signed, approvals) = Default::default();
-        let shared =
-            Arc::new(Shared { config, cluster, services, catalogue, fleet, registrar, fence, being_signed, approvals });
+        let shared = Arc::new(Shared {
+            config,
+            cluster,
+            services,
+            catalogue,
+            fleet,
+            registrar,
+            fence,
+            shard_count: shards.clamp(1, barbless_domain::shard::SHARDS_MAX),
+            shards: watch::Sender::default(),
+            being_signed: watch::Sender::default(),
+            approvals: watch::Sender::default(),
+        });
         probes.show(&shared);
         let mut tasks = JoinSet::new();
         tasks.spawn(applications::watch_applications(Arc::clone(&shared)));
@@ -134,44 +164,60 @@ impl Operator {
 
     async fn work(&mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
         let shared = Arc::clone(&self.shared);
-        let election = Election::new(&shared);
-        let broken = || Report::new("InternalError", "an operator task stopped: this is a bug in Barbless");
-        let mut shutdown = std::pin::pin!(shutdown);
-        tokio::select! {
-            won = election.win() => won?,
-            () = &mut shutdown => return Ok(()),
-            _ = self.tasks.join_next() => return Err(broken()),
-        }
-        self.tasks.spawn({
-            let shared = Arc::clone(&shared);
-            async move {
-                Box::pin(shared.catalogue.run(shared.services.cluster.clone(), shared.config.watch_namespace.clone()))
-                    .await
-            }
-        });
-        self.tasks.spawn(approvals::follow(Arc::clone(&shared)));
         let stop = CancellationToken::new();
         let _stop_with_this = stop.drop_guard_ref();
+        self.tasks.spawn(follow_sources(Arc::clone(&shared)));
         let out_of_time = async {
             shutdown.await;
             tracing::info!("shutting down");
             stop.cancel();
             tokio::time::sleep(SHUTDOWN).await;
-            tracing::warn!("not every application has finished; the next leader resumes them");
+            tracing::warn!("not every application has finished; the next replica resumes them");
         };
-        let outcome = tokio::select! {
-            lost = election.keep() => Err(lost),
+        let sharding =
+            async { if shared.shard_count > 1 { Box::pin(shards::run(&shared, &stop)).await } else { Ok(()) } };
+        // Unless all have finished, writes may be on their way: the Leases run out by themselves then.
+        tokio::select! {
+            outcome = futures::future::try_join(Box::pin(lead(&shared, &stop)), sharding) => outcome.map(drop),
             _ = self.tasks.join_next() => Err(broken()),
-            () = out_of_time => Ok(false),
-            () = applications::lead(&shared, &stop) => Ok(true),
-        };
-        shared.fence.close();
-        // Unless all have finished, writes may be on their way: the Lease runs out by itself then.
-        if outcome? {
-            election.resign().await;
+            () = out_of_time => Ok(()),
         }
-        Ok(())
     }
+}
+
+fn broken() -> Report {
+    Report::new("InternalError", "an operator task stopped: this is a bug in Barbless")
+}
+
+/// Waits for the leader's Lease, and does the leader's work until `stop`.
+async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) -> Result<(), Report> {
+    let election = Election::new(shared, election::claim(shared, LEASE, shared.shard_count), shared.fence.clone());
+    let Some(won) = stop.run_until_cancelled(election.win()).await else { return Ok(()) };
+    won?;
+    let catalogue = AbortOnDropHandle::new(tokio::spawn({
+        let shared = Arc::clone(shared);
+        async move {
+            Box::pin(shared.catalogue.run(shared.services.cluster.clone(), shared.config.watch_namespace.clone())).await
+        }
+    }));
+    tokio::select! {
+        lost = election.keep() => return Err(lost),
+        _ = catalogue => return Err(broken()),
+        () = applications::lead(shared, stop) => {}
+    }
+    shared.fence.close();
+    election.resign().await;
+    Ok(())
+}
+
+/// Follows the approvals and repositories that applications depend on, from when this process can have any. Never ends.
+async fn follow_sources(shared: Arc<Shared>) {
+    let leading = &shared.fleet.leading;
+    if shared.shard_count == 1 {
+        leading.cancelled().await;
+    }
+    let repositories = leading.run_until_cancelled(Box::pin(crate::catalog::controller::run(&shared.catalogue, None)));
+    tokio::join!(repositories, approvals::follow(Arc::clone(&shared)));
 }
 
 impl Drop for Operator {

@@ -13,7 +13,7 @@ use barbless_domain::converge::Provided;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::{AbsentModules, Platform, parse_version};
 use barbless_engine::reconciler::Handle;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// What is known under one name.
@@ -58,10 +58,12 @@ pub struct Fleet {
     pub(crate) synced: CancellationToken,
     /// Cancelled when this process begins to lead.
     pub(crate) leading: CancellationToken,
-    /// Cancelled when a list is complete that began after that.
-    pub(crate) fresh: CancellationToken,
+    /// Counts the requests for a new list.
+    pub(crate) relists: watch::Sender<u64>,
+    /// That count at the beginning of the last complete list.
+    pub(crate) listed: watch::Sender<u64>,
     /// There may be a member without a supervisor.
-    pub(crate) arrivals: Notify,
+    pub(crate) arrivals: watch::Sender<()>,
 }
 
 #[derive(Debug, Default)]
@@ -106,7 +108,7 @@ impl Namespace {
 
 impl Fleet {
     pub(crate) fn new(configuration: Configuration, unlisted_modules: Option<BTreeSet<String>>) -> Self {
-        let (namespaces, provided, synced, leading, fresh, arrivals) = Default::default();
+        let (namespaces, provided, synced, leading, relists, listed, arrivals) = Default::default();
         Self {
             namespaces,
             configuration: watch::Sender::new(configuration),
@@ -114,12 +116,13 @@ impl Fleet {
             unlisted_modules,
             synced,
             leading,
-            fresh,
+            relists,
+            listed,
             arrivals,
         }
     }
 
-    /// The loop of an application; only the leader has any.
+    /// The loop of an application, if its shard runs here.
     #[must_use]
     pub fn get(&self, id: &ApplicationId) -> Option<Handle> {
         Some(self.locked().get(id.namespace())?.members.get(id.name())?.handle.clone()?.1)
@@ -231,7 +234,7 @@ impl Fleet {
             }
             let is_first = members.is_empty();
             let member = members.entry(key.1.clone()).or_insert_with(|| {
-                self.arrivals.notify_one();
+                self.arrivals.send_replace(());
                 Member { sighting: watch::Sender::new(ObservedApplication::Gone), supervised: false, handle: None }
             });
             if member.sighting.send_replace(sighting.clone()).provides() != sighting.provides() || is_first {

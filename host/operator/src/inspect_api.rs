@@ -19,8 +19,11 @@ use status::Reader;
 
 pub(crate) mod auth;
 pub mod errors;
+mod history;
 pub mod leader;
 pub mod query;
+mod recording;
+pub mod routing;
 pub mod runs;
 pub mod status;
 pub mod tree;
@@ -67,10 +70,10 @@ async fn handle(
         let review = api.reviews.acquire().await;
         let user = Box::pin(auth::admit(&api.shared.cluster, &headers, &chain.0, &query)).await?;
         drop(review);
-        if query.options.show_secrets {
+        if query.reveals() {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");
         }
-        let renders = matches!(query.view, View::Render | View::Approval);
+        let renders = matches!(query.view, View::Render | View::Approval | View::Recording);
         let permit = Arc::clone(if renders { &api.renderings } else { &api.answers }).acquire_owned().await;
         let (shared, runtime) = (Arc::clone(&api.shared), tokio::runtime::Handle::current());
         // Masking is work for the processor. The permit goes with the work, which outlives a caller who leaves.
@@ -102,10 +105,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
     if let Some(document) = Box::pin(reader.read(query)).await? {
         return Ok(document);
     }
-    if !shared.is_leader() {
-        return Err(Report::new("NotLeader", format!("{} is not the leader", shared.config.identity))
-            .hint("send the request to the holder of the Lease; during a leader change, retry shortly"));
-    }
+    routing::check(shared, query)?;
     leader::document(shared, query).await
 }
 

@@ -30,6 +30,7 @@ mod configs;
 mod objects;
 mod purge;
 
+pub(crate) use configs::check_config;
 pub(crate) use objects::stand_by;
 
 /// Runs the modules until it is told to stop; ends when they have. A module whose grant changes gets a new loop, so

@@ -1,10 +1,11 @@
 //! The state that all parts of an operator share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::Services;
 use barbless_engine::reconciler::permission_approval::KnownApprovals;
 use barbless_engine::reconciler::webhooks::Registrar;
@@ -29,6 +30,10 @@ pub struct Shared {
     pub fleet: Fleet,
     pub(crate) registrar: Arc<Registrar>,
     pub(crate) fence: Fence,
+    /// The shard count that this process announces if it leads.
+    pub(crate) shard_count: u32,
+    /// The shards whose applications run here.
+    pub(crate) shards: tokio::sync::watch::Sender<BTreeMap<Shard, Fence>>,
     /// They start once their release records are signed.
     pub(crate) being_signed: tokio::sync::watch::Sender<BTreeSet<ApplicationId>>,
     pub(crate) approvals: tokio::sync::watch::Sender<KnownApprovals>,
@@ -39,6 +44,15 @@ impl Shared {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.fence.is_open()
+    }
+
+    /// The shards whose applications this process reconciles. Without sharding, the leader has one.
+    #[must_use]
+    pub fn held_shards(&self) -> Vec<Shard> {
+        if self.shard_count == 1 {
+            return Vec::from_iter(self.is_leader().then_some(Shard::ALL));
+        }
+        self.shards.borrow().iter().filter(|(_, fence)| fence.is_open()).map(|(shard, _)| *shard).collect()
     }
 
     /// Its modules, if it has any.

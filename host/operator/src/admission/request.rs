@@ -5,6 +5,7 @@ use std::fmt;
 
 use barbless_domain::admission::Review;
 use barbless_domain::event::Failure;
+use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::nodes::Nodes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -55,6 +56,8 @@ struct Status {
     current_version: Raw,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_applied_configuration: Raw,
+    #[serde(default, skip_serializing)]
+    update: Raw,
 }
 
 #[derive(Default, Deserialize)]
@@ -90,11 +93,16 @@ impl RawReview {
         Ok(Review { new: self.new.outline()?, old: self.old.as_ref().map(Object::outline).transpose()? })
     }
 
+    /// Whether only the metadata or the status changes.
+    pub(super) fn has_same_spec(&self) -> bool {
+        self.old.as_ref().is_some_and(|old| text(&old.spec) == text(&self.new.spec))
+    }
+
     /// The nodes that [`Self::parse`] would build, unless they are too many.
     pub(super) fn nodes(&self) -> Result<u32, Failure> {
         let count = |raw: &Raw| serde_json::from_str(text(raw)).map(|Nodes(nodes)| nodes).map_err(malformed);
         let status = self.old.iter().flat_map(|it| &it.status);
-        let status = status.flat_map(|it| [&it.current_version, &it.last_applied_configuration]);
+        let status = status.flat_map(|it| [&it.current_version, &it.last_applied_configuration, &it.update]);
         let old = self.old.iter().map(|it| &it.spec).chain(status).map(count).sum::<Result<u32, _>>()?;
         let new = count(&self.new.spec)?;
         if new > SPEC_NODES || new + old > ALL_NODES {
@@ -107,7 +115,18 @@ impl RawReview {
 
     pub(super) fn parse(self) -> Result<Review, Failure> {
         let parse = |object: Object| serde_json::to_value(object).map_err(malformed);
-        Ok(Review { new: parse(Object { status: None, ..self.new })?, old: self.old.map(parse).transpose()? })
+        let update = self.old.as_ref().and_then(|it| it.status.as_ref()?.update.as_ref());
+        let update: Option<UpdateStatus> = update.and_then(|it| serde_json::from_str(it.get()).ok());
+        let mut review =
+            Review { new: parse(Object { status: None, ..self.new })?, old: self.old.map(parse).transpose()? };
+        // Settings are for the version that runs, which an update may have selected.
+        for object in review.old.iter_mut().chain([&mut review.new]) {
+            let selected = update.as_ref().and_then(|it| it.version(&UpdateSpec::of(&object["spec"])));
+            if let Some((version, spec)) = selected.zip(object["spec"].as_object_mut()) {
+                spec.insert("packageVersion".to_owned(), version.into());
+            }
+        }
+        Ok(review)
     }
 }
 
@@ -126,6 +145,19 @@ mod tests {
     fn update(old: &Value, new: &Value) -> RawReview {
         let object = |spec| serde_json::from_str(&json!({"metadata": {}, "spec": spec}).to_string()).unwrap();
         RawReview { new: object(new), old: Some(object(old)) }
+    }
+
+    #[test]
+    fn settings_are_checked_against_the_version_that_an_update_selected() {
+        let status = json!({"update": {"selected": {"version": "1.3.0", "packageVersion": "1.0.0"}}});
+        let object = |version: &str| {
+            let object = json!({"metadata": {}, "spec": {"packageVersion": version}, "status": status});
+            serde_json::from_str(&object.to_string()).unwrap()
+        };
+        for (written, checked) in [("1.0.0", "1.3.0"), ("2.0.0", "2.0.0")] {
+            let review = RawReview { new: object(written), old: Some(object("1.0.0")) }.parse().unwrap();
+            assert_eq!(review.new["spec"]["packageVersion"], checked);
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The files of a package as a layer: a tar archive, compressed with gzip or not at all.
+//! The files of a package as a layer: a tar archive, compressed with gzip, zstd or not at all.
 //!
 //! An archive is unpacked into memory, never onto a disk, and only plain files and folders are accepted.
 
@@ -13,6 +13,8 @@ use barbless_engine::bundle::{self, DEPTH, PACKAGE_BYTES};
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use tar::EntryType;
+
+mod zstd;
 
 /// Bytes between two files. The tar library reads long names and PAX records whole, whatever size they claim.
 const HEADER_BYTES: u64 = 16 * 1024;
@@ -46,6 +48,24 @@ pub(super) fn unpack(layers: &[Vec<u8>]) -> Result<PackageSource, Failure> {
 pub(super) fn unpack_within(layers: &[Vec<u8>], bytes_left: u64) -> Result<PackageSource, Failure> {
     let mut tree = Tree { files: BTreeMap::new(), bytes_left, entries: 0 };
     layers.iter().try_for_each(|layer| tree.add(layer))?;
+    package_of(tree)
+}
+
+/// The files of a packaged Helm chart, which are all in one folder.
+pub(super) fn unpack_chart(archive: &[u8]) -> Result<PackageSource, Failure> {
+    let mut tree = Tree { files: BTreeMap::new(), bytes_left: PACKAGE_BYTES, entries: 0 };
+    tree.add(archive)?;
+    for (path, bytes) in std::mem::take(&mut tree.files) {
+        let (_, inner) =
+            path.split_once('/').ok_or_else(|| refuse("BadPath", &path, "is outside the chart's folder"))?;
+        if tree.files.insert(inner.to_owned(), bytes).is_some() {
+            return Err(refuse("DuplicateFile", inner, "appears twice"));
+        }
+    }
+    package_of(tree)
+}
+
+fn package_of(mut tree: Tree) -> Result<PackageSource, Failure> {
     let mut hooks = HookScan::default();
     if bundle::chart::has_chart_metadata(&tree.files) {
         bundle::chart::retain_package_files(&mut tree.files);
@@ -78,11 +98,14 @@ impl Tree {
     fn add(&mut self, layer: &[u8]) -> Result<(), Failure> {
         let broken =
             |error: io::Error| Failure::new("BadArchive", format!("a layer cannot be read: {error}")).hint(HINT);
-        let inner: Box<dyn Read> =
-            if layer.starts_with(&[0x1f, 0x8b]) { Box::new(MultiGzDecoder::new(layer)) } else { Box::new(layer) };
+        let inner: Box<dyn Read> = match layer {
+            [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(layer)),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(zstd::Frames::new(layer)),
+            _ => Box::new(layer),
+        };
         let allowance = Cell::new(HEADER_BYTES);
         let mut archive = tar::Archive::new(Metered { inner, allowance: &allowance });
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut added) = (BTreeSet::new(), Vec::new());
         for entry in archive.entries().map_err(broken)? {
             let mut entry = entry.map_err(broken)?;
             let is_sparse = entry
@@ -126,10 +149,28 @@ impl Tree {
             allowance.set(size + HEADER_BYTES);
             let mut bytes = vec![0; size as usize];
             entry.read_exact(&mut bytes).map_err(broken)?;
-            self.files.insert(path, bytes);
+            added.push((path, bytes));
         }
+        // A whiteout hides only what earlier layers have.
+        let (whiteouts, files): (Vec<_>, Vec<_>) = added.into_iter().partition(|(path, _)| hidden_by(path).is_some());
+        for hidden in whiteouts.iter().filter_map(|(path, _)| hidden_by(path)) {
+            let folder = if hidden.is_empty() || hidden.ends_with('/') { hidden.clone() } else { format!("{hidden}/") };
+            let below =
+                self.files.range(folder.clone()..).map(|(path, _)| path).take_while(|it| it.starts_with(&folder));
+            for path in Vec::from_iter(below.cloned().chain([hidden])) {
+                self.files.remove(&path);
+            }
+        }
+        self.files.extend(files);
         Ok(())
     }
+}
+
+/// The file or folder that a whiteout removes. An opaque one removes the content of its folder, which ends with `/`.
+fn hidden_by(path: &str) -> Option<String> {
+    let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
+    let hidden = name.strip_prefix(".wh.").filter(|it| !it.is_empty())?;
+    Some(if hidden == ".wh..opq" { folder.to_owned() } else { format!("{folder}{hidden}") })
 }
 
 /// The path of an entry without `./` before and `/` behind it.
@@ -144,8 +185,6 @@ fn path_of(bytes: &[u8]) -> Result<String, Failure> {
         Err(refuse("BadPath", path, "is not a plain relative path"))
     } else if path.matches('/').count() > DEPTH {
         Err(refuse("PackageTooDeep", path, &format!("is nested more than {DEPTH} folders deep")))
-    } else if path.split('/').any(|it| it.starts_with(".wh.")) {
-        Err(refuse("PackageOddFile", path, "is a whiteout"))
     } else {
         Ok(path.to_owned())
     }

@@ -1,6 +1,6 @@
 //! What the leader does for the catalogue: a task for each repository, one for the folders, one for who uses what.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use barbless_domain::catalogue::repository::Repository;
 use barbless_domain::catalogue::usage::{self, Kind, Objects, User};
 use barbless_domain::catalogue::{Meta, Published};
 use barbless_engine::process::blocking;
+use futures::stream::SelectAll;
 use futures::{FutureExt as _, StreamExt as _};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -33,7 +34,7 @@ pub(super) struct Reflector<T> {
 }
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> Reflector<T> {
-    fn start(cluster: &Cluster, kind: Kind, keep: fn(&Value) -> Option<T>) -> Self {
+    pub(super) fn start(cluster: &Cluster, kind: Kind, keep: fn(&Value) -> Option<T>) -> Self {
         let (sender, state) = watch::channel(None::<BTreeMap<String, T>>);
         let mut seen = cluster.observe_catalogue(kind);
         let task = tokio::spawn(async move {
@@ -72,7 +73,12 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Reflector<T> {
         }
     }
 
-    async fn changed(&mut self) {
+    /// Some objects; `None` until they are listed.
+    pub(super) fn select(&mut self, keep: impl Fn(&T) -> bool) -> Option<Vec<T>> {
+        Some(self.state.borrow_and_update().as_ref()?.values().filter(|it| keep(it)).cloned().collect())
+    }
+
+    pub(super) async fn changed(&mut self) {
         if self.state.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
@@ -95,12 +101,20 @@ pub async fn run(catalogue: &Catalogue, fenced: Option<Cluster>) {
 
 /// A new spec or request cancels the scan that is running: that one may hang on the old address.
 async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mut repositories: Reflector<Repository>) {
-    let mut tasks = BTreeMap::new();
+    let (mut tasks, mut secrets, mut secret_changes) = (BTreeMap::new(), BTreeSet::new(), SelectAll::new());
     loop {
-        let mut before = std::mem::take(&mut tasks);
-        for repository in repositories.all().await {
+        let (mut before, mut is_incomplete) = (std::mem::take(&mut tasks), false);
+        let all = repositories.all().await;
+        let named: BTreeSet<String> = all.iter().filter_map(|it| it.secret.clone()).collect();
+        if named != secrets {
+            (secret_changes, secrets) = (catalogue.secret_changes(&named), named);
+        }
+        for repository in all {
+            let repository = catalogue.with_credentials(repository).await;
             let key = (repository.meta.uid.clone(), repository.generation, repository.scan_request.clone());
+            is_incomplete |= repository.access.as_ref().is_err_and(|it| it.retry_after_ms.is_some());
             let remote = catalogue.remote(repository);
+            let key = (key, remote.serial, remote.repository.access.as_ref().err().map(|it| it.message.clone()));
             let Some(mut scanner) = scanner.clone() else { continue };
             let catalogue = catalogue.clone();
             let scans = async move {
@@ -116,7 +130,15 @@ async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mu
             tasks.insert(key, task);
         }
         drop(before);
-        repositories.changed().await;
+        tokio::select! {
+            () = repositories.changed() => {}
+            Some(()) = secret_changes.next() => {}
+            () = tokio::time::sleep(RETRY), if is_incomplete => {}
+        }
+        if scanner.is_none() {
+            // Another process may have finished a scan.
+            catalogue.changed();
+        }
     }
 }
 

@@ -18,7 +18,13 @@ pub const DOCUMENT_BYTES: u64 = 4 * 1024 * 1024;
 const IMAGE_BYTES: u64 = barbless_engine::bundle::PACKAGE_BYTES / 2;
 /// Layers of an image; ours have one, those of a container build a few.
 const LAYERS: usize = 32;
-const LAYER_TYPES: [&str; 4] = [
+/// The archive that `helm push` stores, and the signature that it may add.
+const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
+const PROVENANCE_LAYER: &str = "application/vnd.cncf.helm.chart.provenance.v1.prov";
+const LAYER_TYPES: [&str; 7] = [
+    CHART_LAYER,
+    PROVENANCE_LAYER,
+    "application/vnd.oci.image.layer.v1.tar+zstd",
     IMAGE_LAYER_GZIP_MEDIA_TYPE,
     IMAGE_LAYER_MEDIA_TYPE,
     IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE,
@@ -118,7 +124,10 @@ impl Image {
             return Err(bad("its index points to another index"));
         };
         if let Some(layer) = parsed.layers.iter().find(|it| !LAYER_TYPES.contains(&it.media_type.as_str())) {
-            return Err(bad(&format!("a layer is of type {:.100}, not tar or tar+gzip", layer.media_type)));
+            return Err(bad(&format!(
+                "a layer is of type {:.100}, not tar, tar+gzip, tar+zstd or a Helm chart",
+                layer.media_type
+            )));
         }
         let size = |blob: &OciDescriptor| u64::try_from(blob.size).unwrap_or(u64::MAX);
         within_bounds(
@@ -136,7 +145,15 @@ impl Image {
 
     /// Its files.
     pub async fn unpack(self) -> Result<PackageSource, Failure> {
-        blocking(move || archive::unpack(self.blobs.get(1..).unwrap_or_default())).await
+        blocking(move || {
+            let layers = self.blobs.get(1..).unwrap_or_default();
+            let OciManifest::Image(manifest) = parse(&self.manifest)? else { return Err(bad("it is an index")) };
+            match manifest.layers.iter().zip(layers).find(|(layer, _)| layer.media_type == CHART_LAYER) {
+                Some((_, chart)) => archive::unpack_chart(chart),
+                None => archive::unpack(layers),
+            }
+        })
+        .await
     }
 }
 

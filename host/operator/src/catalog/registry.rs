@@ -235,11 +235,23 @@ impl Registry {
         };
         let realm = parameter("realm").and_then(|it| Url::parse(&it).ok());
         let mut realm = realm.ok_or_else(|| odd(&self.base, "its challenge names no token service"))?;
-        realm
-            .query_pairs_mut()
-            .extend_pairs(parameter("service").map(|service| ("service", service)))
-            .append_pair("scope", &format!("repository:{}:{}", self.repository(path), self.actions));
-        let answer = body(self.retrying(&Request::get(&realm), basic.as_ref()).await?, TOKEN_BYTES).await;
+        let scope = ("scope", format!("repository:{}:{}", self.repository(path), self.actions));
+        let mut query =
+            Vec::from_iter(parameter("service").map(|service| ("service", service)).into_iter().chain([scope]));
+        let answer = match self.access.credentials.as_ref().filter(|it| it.user == Credentials::IDENTITY_TOKEN_USER) {
+            Some(Credentials { password, .. }) => {
+                let grant = [("grant_type", "refresh_token"), ("client_id", "barbless"), ("refresh_token", password)];
+                query.extend(grant.map(|(name, value)| (name, value.to_owned())));
+                let form = serde_urlencoded::to_string(query).unwrap_or_default();
+                let content = Some(("application/x-www-form-urlencoded", form.as_bytes()));
+                self.retrying(&Request { method: Method::POST, url: &realm, content }, None).await?
+            }
+            None => {
+                realm.query_pairs_mut().extend_pairs(query);
+                self.retrying(&Request::get(&realm), basic.as_ref()).await?
+            }
+        };
+        let answer = body(answer, TOKEN_BYTES).await;
         // A missing token service must not look like a missing package.
         let answer =
             answer.map_err(|it| if it.reason == NOT_FOUND { odd(&realm, "there is no token service") } else { it })?;

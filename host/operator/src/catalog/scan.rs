@@ -3,7 +3,7 @@
 //! Metadata is read from the bundle itself, once, so it cannot differ from what is installed. Scans bypass the caches,
 //! which are for versions in use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::metadata::{self, CHANGELOG};
@@ -75,36 +75,38 @@ impl Scanner {
 
     async fn packages(&mut self, remote: &Remote, problems: &mut Problems) -> Result<Vec<Value>, Failure> {
         let (registry, repository) = (remote.registry().await?, &remote.repository.meta.name);
-        let names = registry.tags("", PACKAGES_PER_REPOSITORY, is_name).await.map_err(|failure| {
-            match failure.reason.as_str() {
-                NOT_FOUND => {
-                    Failure::new("RepositoryEmpty", failure.message).hint("check spec.registry.repo, or push a package")
-                }
-                _ => failure,
-            }
+        let charts = BTreeSet::from_iter(remote.repository.charts().map(str::to_owned));
+        let has_charts = !charts.is_empty();
+        let names = if has_charts { Ok(charts) } else { registry.tags("", PACKAGES_PER_REPOSITORY, is_name).await };
+        let names = names.map_err(|failure| match failure.reason.as_str() {
+            NOT_FOUND => Failure::new("RepositoryEmpty", failure.message)
+                .hint("check spec.registry.repo, or push a package; list Helm charts in spec.charts"),
+            _ => failure,
         })?;
         let mut unseen = self.known(repository).await;
         let mut packages = Vec::new();
         for name in names {
-            let discovered = |tag: &str| VersionId::discovered(repository, &name, tag);
+            let discovered = |tag: &str| remote.repository.discovered(&name, tag);
             let tags = registry.tags(&name, VERSIONS_PER_PACKAGE, |tag| discovered(tag).is_some()).await;
-            let Some(tags) = problems.note(or_none(tags)) else {
+            // A chart was named by the user, so its absence is a mistake.
+            let Some(tags) = problems.note(if has_charts { tags } else { or_none(tags) }) else {
                 // Not listed is not gone.
                 unseen.retain(|id, _| id.package() != name);
                 continue;
             };
-            let mut ids: Vec<VersionId> = tags.iter().filter_map(|tag| discovered(tag)).collect();
+            // Of `1.0.0` and `v1.0.0`, the first counts.
+            let mut ids: BTreeMap<_, _> = tags.iter().rev().filter_map(|tag| Some((discovered(tag)?, tag))).collect();
             if ids.is_empty() {
                 continue;
             }
-            ids.sort();
             // The newest first: somebody may be waiting for it.
-            while let Some(id) = ids.pop() {
-                let outcome = self.version(remote, &id, unseen.remove(&id)).boxed().await;
+            while let Some((id, tag)) = ids.pop_last() {
+                let outcome = self.version(remote, &id, tag, unseen.remove(&id)).boxed().await;
                 problems.note(outcome.map_err(|failure| about(&id, failure)));
             }
             let mut package = json!({"name": name, "type": "Application"});
-            if let Some(channels) = problems.note(channels(registry, &name).boxed().await).filter(|it| !it.is_empty()) {
+            let channels = if has_charts { Ok(BTreeMap::new()) } else { channels(registry, &name).boxed().await };
+            if let Some(channels) = problems.note(channels).filter(|it| !it.is_empty()) {
                 package["releaseChannels"] = json!(channels);
             }
             packages.push(package);
@@ -115,10 +117,16 @@ impl Scanner {
         Ok(packages)
     }
 
-    async fn version(&self, remote: &Remote, id: &VersionId, known: Option<Published>) -> Result<(), Failure> {
+    async fn version(
+        &self,
+        remote: &Remote,
+        id: &VersionId,
+        tag: &str,
+        known: Option<Published>,
+    ) -> Result<(), Failure> {
         let registry = remote.registry().await?;
         let had_verification = known.as_ref().is_some_and(Published::has_verification);
-        let (address, tag) = (registry.access.address(), id.tag());
+        let address = registry.access.address();
         let known = match known.filter(|it| it.draft.is_none()) {
             Some(known) => Some(known),
             // The watch may be behind, and a pin must not be overwritten.
@@ -142,7 +150,7 @@ impl Scanner {
                 remote.verify(registry, id.package(), [pin, &digest(&manifest)]).await
             };
             self.report_verification(id, verified.boxed().await, had_verification).await?;
-            if registry.has_digest(id.package(), &tag, pin).boxed().await? {
+            if registry.has_digest(id.package(), tag, pin).boxed().await? {
                 return Ok(());
             }
             let hint = format!(
@@ -153,15 +161,16 @@ impl Scanner {
                 Failure::new("TagMoved", format!("its tag has moved; {pin} is still what is installed")).hint(hint)
             );
         }
-        let read = remote.read(registry, id.package(), Part::Tag(&tag)).boxed().await;
+        let read = remote.read(registry, id.package(), Part::Tag(tag)).boxed().await;
         let verified = read.as_ref().map(|((_, signer), _)| signer.clone()).map_err(Failure::clone);
         let status = async {
             let ((source, signer), digest) = read?;
             // A release image is not signed.
-            let notes = match source.get(CHANGELOG).is_some() || signer.is_some() {
-                true => source.clone(),
-                false => release(registry, id.package(), &tag).await.unwrap_or_default(),
-            };
+            let notes =
+                match source.get(CHANGELOG).is_some() || signer.is_some() || remote.repository.charts().len() > 0 {
+                    true => source.clone(),
+                    false => release(registry, id.package(), tag).await.unwrap_or_default(),
+                };
             describe(id.clone(), source, notes, json!({"repository": address, "digest": digest})).await
         };
         let published = self.publish(id, status.boxed().await).await;

@@ -9,8 +9,8 @@ use clap::Args;
 /// `barbless operator`
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Replicas in one namespace elect a leader through the Lease `barbless`. Only the leader reconciles; it exits \
-         with code 1 if it loses the Lease.\nThe cluster comes from the kubeconfig, or else from the in-cluster \
+    after_help = "Replicas in one namespace elect a leader through the Lease `barbless`. Only the leader reconciles, unless \
+         there are --shards. A replica exits with code 1 if it loses a Lease.\nThe cluster comes from the kubeconfig, or else from the in-cluster \
          configuration."
 )]
 pub struct Operator {
@@ -63,6 +63,10 @@ pub struct Operator {
     /// Leader election lease duration.
     #[arg(long, default_value = "12s", value_name = "DURATION", value_parser = seconds)]
     pub lease_duration: Duration,
+    /// Split the namespaces into this many shards, which the replicas divide among themselves. The leader's value counts.
+    #[arg(long, env = "BARBLESS_SHARDS", default_value_t = 1, value_name = "N", conflicts_with = "watch_namespace",
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(barbless_domain::shard::SHARDS_MAX)))]
+    pub shards: u32,
     /// Initial retry delay of a failed task; it doubles with each further failure.
     #[arg(long, default_value = "15s", value_name = "DURATION", value_parser = seconds)]
     pub retry_first: Duration,

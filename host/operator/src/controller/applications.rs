@@ -1,32 +1,69 @@
-//! Watches Applications and, in the leader, gives each a supervisor.
+//! Watches Applications and gives those of a shard a supervisor each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::shard::Shard;
+use barbless_engine::reconciler::Services;
 use futures::StreamExt as _;
 use futures::future::{OptionFuture, join};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::record_key;
 use super::supervisor::{STARTING, Supervisor};
+use super::{platform, record_key, shards};
 use crate::fleet::{Key, Namespace, ObservedApplication, forget_if_gone};
 use crate::shared::Shared;
 use crate::{module_controller, modules};
 
+/// What the applications of one shard work with.
+pub(super) struct Assignment {
+    pub(super) shard: Shard,
+    /// Their cluster takes writes only while the shard's Lease is held.
+    pub(super) services: Arc<Services>,
+    /// They start once their release records are signed.
+    pub(super) being_signed: watch::Sender<BTreeSet<ApplicationId>>,
+}
+
 /// Keeps the fleet up to date. Never ends.
 pub(super) async fn watch_applications(shared: Arc<Shared>) {
     let fleet = &shared.fleet;
-    let installed = OptionFuture::from(shared.modules().map(|modules| module_controller::stand_by(&shared, modules)));
-    fleet.leading.run_until_cancelled(join(follow(&shared, &fleet.synced), installed)).await;
-    // The watch of a standby may be behind, and a provider that it has not seen would suspend its dependents.
-    follow(&shared, &fleet.fresh).await;
+    let installed = OptionFuture::from(shared.modules().map(async |modules| match shared.shard_count {
+        1 => module_controller::stand_by(&shared, modules).await,
+        _ => platform::follow(&shared, modules).await,
+    }));
+    let mut relists = fleet.relists.subscribe();
+    let following = async {
+        loop {
+            let request = *relists.borrow_and_update();
+            tokio::select! {
+                () = follow(&shared, request) => {}
+                _ = relists.changed() => {}
+            }
+        }
+    };
+    join(fleet.leading.run_until_cancelled(installed), following).await;
 }
 
-async fn follow(shared: &Shared, listed: &CancellationToken) {
+/// Before applications start. The watch may be behind, and a provider that it has not seen would suspend its dependents.
+pub(super) async fn catch_up(shared: &Shared) {
+    let (fleet, mut request) = (&shared.fleet, 0);
+    fleet.relists.send_modify(|count| {
+        *count += 1;
+        request = *count;
+    });
+    let _ = fleet.listed.subscribe().wait_for(|listed| *listed >= request).await;
+    super::surroundings::refresh_version(shared, &mut 0).await;
+    let mut known: BTreeSet<String> =
+        fleet.keys().into_iter().map(|(namespace, name)| format!("{namespace}.{name}")).collect();
+    known.extend(shared.modules().into_iter().flat_map(modules::Modules::ids).map(ToString::to_string));
+    shared.services.runs.retire_all_but(&known);
+}
+
+async fn follow(shared: &Shared, request: u64) {
     let fleet = &shared.fleet;
     let valid = |mut seen: SeenApplication| {
         // It is the largest part of the object, and only written by us.
@@ -45,7 +82,8 @@ async fn follow(shared: &Shared, listed: &CancellationToken) {
                     fleet.keys().into_iter().map(|key| (key, ObservedApplication::Gone)).collect();
                 all.extend(applications.into_iter().map(valid).chain(malformed.into_iter().map(bad)));
                 fleet.note(all);
-                listed.cancel();
+                fleet.synced.cancel();
+                fleet.listed.send_replace(request);
             }
             ApplicationEvent::Applied(seen) => fleet.note([valid(*seen)]),
             ApplicationEvent::Malformed(malformed) => fleet.note([bad(malformed)]),
@@ -59,58 +97,78 @@ async fn follow(shared: &Shared, listed: &CancellationToken) {
     }
 }
 
-/// Runs modules and applications until it is told to stop; ends when they have.
+/// Runs the modules and, without shards, the applications until it is told to stop; ends when they have.
 pub(super) async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) {
-    let fleet = &shared.fleet;
-    fleet.leading.cancel();
+    shared.fleet.leading.cancel();
     let unsigned = stop
         .run_until_cancelled(Box::pin(async {
-            fleet.fresh.cancelled().await;
-            super::surroundings::refresh_version(shared, &mut 0).await;
+            catch_up(shared).await;
             record_key::load(shared).await
         }))
         .await;
-    let mut known: BTreeSet<String> = fleet.seen(None).iter().map(|seen| seen.id.to_string()).collect();
-    known.extend(shared.modules().into_iter().flat_map(modules::Modules::ids).map(ToString::to_string));
-    shared.services.runs.retire_all_but(&known);
     let signing = OptionFuture::from(unsigned.flatten().map(|it| Box::pin(record_key::sign_all(shared, it))));
     let modules = OptionFuture::from(shared.modules().map(async |modules| {
-        stop.run_until_cancelled(record_key::wait(shared, |ids| ids.iter().any(ApplicationId::is_module))).await;
+        let signed = record_key::wait(&shared.being_signed, |ids| ids.iter().any(ApplicationId::is_module));
+        stop.run_until_cancelled(signed).await;
         module_controller::lead(shared, modules, stop).await;
     }));
-    join(stop.run_until_cancelled(signing), join(modules, supervise(shared, stop))).await;
+    let applications = async {
+        if shared.shard_count > 1 {
+            let publishing = OptionFuture::from(shared.modules().map(|modules| platform::publish(shared, modules)));
+            join(stop.run_until_cancelled(Box::pin(publishing)), stop.cancelled()).await;
+        } else if stop.run_until_cancelled(Box::pin(shards::wait_until_released(shared))).await.is_some() {
+            let (services, being_signed) = (Arc::clone(&shared.services), shared.being_signed.clone());
+            supervise(shared, &Arc::new(Assignment { shard: Shard::ALL, services, being_signed }), stop).await;
+        }
+    };
+    join(stop.run_until_cancelled(signing), join(modules, applications)).await;
 }
 
-/// Gives each application a supervisor, once it is known what the modules provide.
-async fn supervise(shared: &Arc<Shared>, stop: &CancellationToken) {
+/// Gives each application of a shard a supervisor, once it is known what the modules provide.
+pub(super) async fn supervise(shared: &Arc<Shared>, assignment: &Arc<Assignment>, stop: &CancellationToken) {
     let fleet = &shared.fleet;
     if let Some(modules) = shared.modules() {
-        stop.run_until_cancelled(Box::pin(super::waiting::wait_for_modules(shared, modules))).await;
+        stop.run_until_cancelled(Box::pin(super::waiting::wait_for_modules(shared, assignment, modules))).await;
     }
     let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
-    while stop.run_until_cancelled(fleet.arrivals.notified()).await.is_some() {
-        for (namespace, Namespace { platform, absent_modules, members, .. }) in fleet.locked().iter_mut() {
+    let mut arrivals = fleet.arrivals.subscribe();
+    arrivals.mark_changed();
+    while stop.run_until_cancelled(arrivals.changed()).await.is_some() {
+        let mut namespaces = fleet.locked();
+        let own = namespaces.iter_mut().filter(|(namespace, _)| assignment.shard.contains(namespace));
+        for (namespace, Namespace { platform, absent_modules, members, .. }) in own {
             for (name, member) in members.iter_mut().filter(|(_, member)| !member.supervised) {
                 member.supervised = true;
-                let key = (namespace.clone(), name.clone());
-                let mut supervisor = Supervisor {
+                let supervisor = Supervisor {
                     shared: Arc::clone(shared),
+                    assignment: Arc::clone(assignment),
                     sightings: member.sighting.subscribe(),
                     platform: platform.subscribe(),
                     absent_modules: absent_modules.subscribe(),
                     starting: Arc::clone(&starting),
                     stop: stop.clone(),
                 };
-                supervisors.spawn(async move {
-                    while !supervisor.stop.is_cancelled()
-                        && !forget_if_gone(&mut supervisor.shared.fleet.locked(), &key)
-                    {
-                        supervisor.attend().await;
-                    }
-                });
+                supervisors.spawn(attend((namespace.clone(), name.clone()), supervisor));
             }
         }
     }
     supervisors.close();
     supervisors.wait().await;
+}
+
+async fn attend(key: Key, mut supervisor: Supervisor) {
+    while !supervisor.stop.is_cancelled() {
+        if forget_if_gone(&mut supervisor.shared.fleet.locked(), &key) {
+            return;
+        }
+        supervisor.attend().await;
+    }
+    // Another shard of this process may have its namespace next.
+    let fleet = &supervisor.shared.fleet;
+    let mut namespaces = fleet.locked();
+    if let Some(member) = namespaces.get_mut(&key.0).and_then(|it| it.members.get_mut(&key.1)) {
+        member.supervised = false;
+    }
+    forget_if_gone(&mut namespaces, &key);
+    fleet.arrivals.send_replace(());
 }

@@ -1,4 +1,4 @@
-//! Keeps the leader's list of ApplicationApprovals up to date.
+//! Keeps the list of ApplicationApprovals up to date.
 
 use std::sync::Arc;
 

@@ -1,17 +1,45 @@
 //! Winning the Lease, keeping it and giving it up. Each renewal opens the fence for a while; nothing else does.
 
-use barbless_cluster::{Claim, Error};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use barbless_cluster::{Claim, Error, Fence, Lease};
 use barbless_domain::election::{Candidate, Found, Timing};
+use barbless_domain::shard::{COUNT_ANNOTATION, HANDOVER_ANNOTATION};
 use barbless_engine::report::Report;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::shared::{LEASE, Shared};
+use crate::shared::Shared;
 
+/// The Lease of the leader, or of a shard. Dropping it closes the fence.
 pub(super) struct Election<'a> {
     shared: &'a Shared,
     claim: Claim,
     timing: Timing,
+    pub(super) fence: Fence,
+    /// Another replica has asked for the Lease.
+    pub(super) is_requested: AtomicBool,
+}
+
+/// The claim of this process to a Lease, as one of `count` shards.
+pub(super) fn claim(shared: &Shared, name: &str, count: u32) -> Claim {
+    let config = &shared.config;
+    let mut annotations = config.lease_annotations.clone();
+    annotations.extend((count > 1).then(|| (COUNT_ANNOTATION.to_owned(), count.to_string())));
+    Claim {
+        namespace: config.namespace.clone(),
+        name: name.to_owned(),
+        identity: config.identity.clone(),
+        process: config.process.clone(),
+        duration: config.timing.lease,
+        annotations,
+    }
+}
+
+impl Drop for Election<'_> {
+    fn drop(&mut self) {
+        self.fence.close();
+    }
 }
 
 /// What came of one attempt.
@@ -24,17 +52,8 @@ enum Round {
 }
 
 impl<'a> Election<'a> {
-    pub(super) fn new(shared: &'a Shared) -> Self {
-        let config = &shared.config;
-        let claim = Claim {
-            namespace: config.namespace.clone(),
-            name: LEASE.to_owned(),
-            identity: config.identity.clone(),
-            process: config.process.clone(),
-            duration: config.timing.lease,
-            annotations: config.lease_annotations.clone(),
-        };
-        Self { shared, claim, timing: config.timing }
+    pub(super) fn new(shared: &'a Shared, claim: Claim, fence: Fence) -> Self {
+        Self { shared, claim, timing: shared.config.timing, fence, is_requested: AtomicBool::new(false) }
     }
 
     /// Waits until this process leads.
@@ -75,11 +94,11 @@ impl<'a> Election<'a> {
         };
         let why = tokio::select! {
             biased;
-            () = self.shared.fence.closed() => format!("it was not renewed within {:.1?}", self.timing.may_write()),
+            () = self.fence.closed() => format!("it was not renewed within {:.1?}", self.timing.may_write()),
             () = taken => "another process holds it".to_owned(),
         };
         Report::new("LeaseLost", why)
-            .at(format!("Lease {}/{LEASE}", self.claim.namespace))
+            .at(format!("Lease {}/{}", self.claim.namespace, self.claim.name))
             .hint("restart the operator; if the API server is often slow, increase --lease-duration")
     }
 
@@ -91,18 +110,25 @@ impl<'a> Election<'a> {
         }
     }
 
+    /// Takes or renews the Lease. False if somebody else wrote it since it was read.
+    pub(super) async fn hold(&self, lease: &Lease) -> Result<bool, Error> {
+        let sent = Instant::now();
+        let is_held = self.shared.cluster.hold_lease(&self.claim, lease, Timestamp::now()).await?;
+        if is_held {
+            self.fence.open_until(sent + self.timing.may_write());
+            let is_requested = lease.found == Found::Mine && lease.annotations().contains_key(HANDOVER_ANNOTATION);
+            self.is_requested.fetch_or(is_requested, Relaxed);
+        }
+        Ok(is_held)
+    }
+
     async fn round(&self, may_take: impl FnOnce(&Found) -> bool) -> Result<Round, Error> {
         let attempt = Box::pin(async {
             let lease = self.shared.cluster.lease(&self.claim).await?;
             if !may_take(&lease.found) {
                 return Ok(Round::Taken);
             }
-            let sent = Instant::now();
-            if !self.shared.cluster.hold_lease(&self.claim, &lease, Timestamp::now()).await? {
-                return Ok(Round::Open);
-            }
-            self.shared.fence.open_until(sent + self.timing.may_write());
-            Ok(Round::Held)
+            Ok(if self.hold(&lease).await? { Round::Held } else { Round::Open })
         });
         // A connection that hangs leaves time for an attempt on another one.
         timeout(self.timing.may_write() / 2, attempt).await.unwrap_or(Ok(Round::Open))

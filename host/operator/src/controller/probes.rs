@@ -53,6 +53,13 @@ impl Probes {
             &[("name", LEASE)],
             move || Some(operator.get().is_some_and(|it| it.is_leader()).into()),
         );
+        let operator = subject.clone();
+        metrics.process().gauge(
+            "barbless_shards_held",
+            "Shards whose applications this process reconciles; 1 for a leader without shards",
+            &[],
+            move || Some(operator.get().map_or(0, |it| it.held_shards().len()) as f64),
+        );
         let (address, serving) =
             metrics::serve(listen, router(&subject).merge(metrics.router())).await.map_err(|error| {
                 Report::of("ListenFailed", &error).at(listen.to_string()).hint("use another address with --listen")

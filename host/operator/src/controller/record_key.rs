@@ -10,6 +10,7 @@ use barbless_engine::reconciler::records::signing_name;
 use futures::future::join_all;
 use tokio::sync::watch;
 
+use super::applications::Assignment;
 use super::supervisor::trust;
 use crate::shared::Shared;
 
@@ -25,10 +26,48 @@ type Releases = Vec<(ApplicationId, Cluster)>;
 
 /// Loads the key. Returns the releases to sign, if there is a request.
 pub(super) async fn load(shared: &Shared) -> Option<Releases> {
+    retrying(shared, || try_load(shared)).await.flatten()
+}
+
+/// Loads the key for a shard, and notes which of its applications the leader has yet to sign.
+pub(super) async fn load_for_shard(shared: &Shared, assignment: &Assignment) {
+    let requested = retrying(shared, || load_key(shared, &assignment.services.cluster)).await.unwrap_or_default();
+    let seen = if requested.is_empty() { Vec::new() } else { shared.fleet.seen(None) };
+    let ids = seen.into_iter().map(|it| it.id);
+    assignment.being_signed.send_replace(ids.filter(|id| is_requested(&requested, id)).collect());
+}
+
+/// Lets the applications of a shard start once the leader has signed their records, or has had its time.
+pub(super) async fn wait_for_leader(shared: &Shared, assignment: &Assignment) {
+    let waiting = async {
+        while !assignment.being_signed.borrow().is_empty() {
+            tokio::time::sleep(PAUSE).await;
+            if let Ok(requested) = load_key(shared, &assignment.services.cluster).await {
+                assignment.being_signed.send_modify(|ids| ids.retain(|id| is_requested(&requested, id)));
+            }
+        }
+    };
+    // An unsigned record is never executed, so starting too early only reports an error.
+    let _ = tokio::time::timeout(NARROW_AFTER * 3, waiting).await;
+    assignment.being_signed.send_replace(BTreeSet::new());
+}
+
+fn is_requested(requested: &[String], id: &ApplicationId) -> bool {
+    requested.iter().any(|it| it == "*" || *it == signing_name(id))
+}
+
+async fn load_key(shared: &Shared, cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let mut fresh = [0; 32];
+    getrandom::fill(&mut fresh).expect("the system's random number generator answers");
+    cluster.load_record_key(&shared.config.namespace, fresh).await
+}
+
+/// `None` if the operator runs without a key.
+async fn retrying<T, F: Future<Output = Result<T, Error>>>(shared: &Shared, load: impl Fn() -> F) -> Option<T> {
     let mut pause = PAUSE;
     loop {
-        let error = match Box::pin(try_load(shared)).await {
-            Ok(releases) => return releases,
+        let error = match Box::pin(load()).await {
+            Ok(loaded) => return Some(loaded),
             Err(error) => error,
         };
         let is_enforced = shared.fleet.configuration().borrow().enforcement() == Enforcement::Enforce;
@@ -44,14 +83,12 @@ pub(super) async fn load(shared: &Shared) -> Option<Releases> {
 }
 
 async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
-    let mut fresh = [0; 32];
-    getrandom::fill(&mut fresh).expect("the system's random number generator answers");
-    let requested = shared.services.cluster.load_record_key(&shared.config.namespace, fresh).await?;
+    let requested = load_key(shared, &shared.services.cluster).await?;
     if requested.is_empty() {
         return Ok(None);
     }
     let mut releases = releases(shared).await?;
-    releases.retain(|(id, _)| requested.iter().any(|it| it == "*" || *it == signing_name(id)));
+    releases.retain(|(id, _)| is_requested(&requested, id));
     for entry in requested.iter().filter(|it| *it != "*") {
         if releases.iter().any(|(id, _)| signing_name(id) == *entry) {
             tracing::info!(application = entry, "trusting the release records as they are");
@@ -67,9 +104,12 @@ async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
 }
 
 /// Waits while `selects` holds for the applications that are being signed.
-pub(super) async fn wait(shared: &Shared, selects: impl Fn(&BTreeSet<ApplicationId>) -> bool) {
-    // The sender is in `shared`, so it outlives this.
-    let _ = shared.being_signed.subscribe().wait_for(|ids| !selects(ids)).await;
+pub(super) async fn wait(
+    being_signed: &watch::Sender<BTreeSet<ApplicationId>>,
+    selects: impl Fn(&BTreeSet<ApplicationId>) -> bool,
+) {
+    // The sender outlives this.
+    let _ = being_signed.subscribe().wait_for(|ids| !selects(ids)).await;
 }
 
 /// Signs the releases, and removes them from the request.

@@ -15,10 +15,12 @@ use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::instance::Grants;
 use barbless_engine::reconciler::permission_approval::ApprovalSource;
 use barbless_engine::reconciler::settings_from::SpecObserver;
-use barbless_engine::reconciler::{self, Handle, Instance};
+use barbless_engine::reconciler::{self, Handle, Instance, Services};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::applications::Assignment;
+use super::updates::Updater;
 use crate::fleet::ObservedApplication;
 use crate::shared::Shared;
 
@@ -34,6 +36,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 pub(super) struct Supervisor {
     pub(super) shared: Arc<Shared>,
+    pub(super) assignment: Arc<Assignment>,
     pub(super) sightings: watch::Receiver<ObservedApplication>,
     pub(super) platform: watch::Receiver<Platform>,
     pub(super) absent_modules: watch::Receiver<AbsentModules>,
@@ -49,9 +52,12 @@ impl Supervisor {
         let trust = trust(&self.shared.fleet.configuration().borrow(), &seen);
         let spec = &seen.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
-        let (id, handle) = (seen.id.clone(), self.start(&seen, trust.clone(), Arc::clone(&bundles), turn));
+        let services = self.assignment.services.of(seen.id.namespace(), &trust, self.platform.clone());
+        let (id, handle) =
+            (seen.id.clone(), self.start(Arc::clone(&services), &seen, trust.clone(), Arc::clone(&bundles), turn));
+        let updater = Updater::new(Arc::clone(&self.shared), services, handle.clone(), &seen);
         self.shared.fleet.set_handle(&id, Some(handle.clone()));
-        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, &trust, &*bundles))).await;
+        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, updater, &trust, &*bundles))).await;
         if stop.is_cancelled() {
             handle.drain();
         } else {
@@ -81,7 +87,7 @@ impl Supervisor {
                 self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
             }
             ObservedApplication::Valid(seen) => {
-                super::record_key::wait(&self.shared, |ids| ids.contains(&seen.id)).await;
+                super::record_key::wait(&self.assignment.being_signed, |ids| ids.contains(&seen.id)).await;
                 let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
                 match self.claim(&seen.id).await {
                     Ok(Some(seen)) => return Some((seen, turn)),
@@ -102,7 +108,7 @@ impl Supervisor {
 
     /// Reads the object anew, for the watch may be behind the last step that an earlier leader wrote down.
     async fn claim(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
-        let cluster = &self.shared.services.cluster;
+        let cluster = &self.assignment.services.cluster;
         match cluster.application(id).await? {
             Some(seen) if seen.has_finalizer() => Ok(Some(seen)),
             Some(seen) if !seen.desired.deleting => {
@@ -116,13 +122,19 @@ impl Supervisor {
     async fn refuse(&self, (namespace, name): (&str, &str), generation: i64, why: &Failure) -> bool {
         let status = barbless_domain::status::refused(generation, why);
         let written =
-            self.shared.services.cluster.write_refusal((namespace, name), &status, jiff::Timestamp::now()).await;
+            self.assignment.services.cluster.write_refusal((namespace, name), &status, jiff::Timestamp::now()).await;
         tracing::warn!(namespace, name, why = why.message, told = written.is_ok(), "an Application is not managed");
         written.is_ok()
     }
 
-    fn start(&self, seen: &SeenApplication, trust: Trust, bundles: Arc<dyn Bundles>, turn: Turn) -> Handle {
-        let services = self.shared.services.of(seen.id.namespace(), &trust, self.platform.clone());
+    fn start(
+        &self,
+        services: Arc<Services>,
+        seen: &SeenApplication,
+        trust: Trust,
+        bundles: Arc<dyn Bundles>,
+        turn: Turn,
+    ) -> Handle {
         let approval_source = trust.needs_approval().then(|| ApprovalSource {
             repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
             approvals: self.shared.approvals.subscribe(),
@@ -151,7 +163,14 @@ impl Supervisor {
     }
 
     /// Tells the loop what happens, for as long as it is the right loop.
-    async fn inform(&mut self, handle: &Handle, mut known: SeenApplication, trusted: &Trust, bundles: &dyn Bundles) {
+    async fn inform(
+        &mut self,
+        handle: &Handle,
+        mut known: SeenApplication,
+        mut updater: Updater,
+        trusted: &Trust,
+        bundles: &dyn Bundles,
+    ) {
         let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
         let (mut approvals, mut own_approvals) = (self.shared.approvals.subscribe(), None);
         let mut registry = bundles.registry(known.id.namespace());
@@ -159,7 +178,9 @@ impl Supervisor {
         let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
         handle.send(pause(&mut paused)).await;
         let mut observer = SpecObserver::new(handle.clone());
-        observer.observe(&known).await;
+        Box::pin(updater.resume(&known)).await;
+        let mut told = updater.with_selection(&known);
+        observer.observe(&told).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
             tokio::select! {
@@ -167,6 +188,11 @@ impl Supervisor {
                 Ok(()) = configuration.changed() => continue,
                 () = observer.changed() => {
                     observer.refresh().await;
+                    continue;
+                }
+                () = updater.changed(&told.desired) => {
+                    Box::pin(updater.decide(&told)).await;
+                    tell(&mut observer, &mut told, updater.with_selection(&known)).await;
                     continue;
                 }
                 Ok(()) = paused.changed() => {
@@ -216,12 +242,20 @@ impl Supervisor {
             if !seen.has_finalizer() && !seen.desired.deleting && Box::pin(self.claim(&seen.id)).await.is_err() {
                 return;
             }
-            if seen.desired != known.desired {
-                observer.observe(&seen).await;
+            if seen.desired.generation != known.desired.generation {
+                updater.set_spec(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
+            tell(&mut observer, &mut told, updater.with_selection(&known)).await;
         }
     }
+}
+
+async fn tell(observer: &mut SpecObserver, told: &mut SeenApplication, new: SeenApplication) {
+    if new.desired != told.desired {
+        observer.observe(&new).await;
+    }
+    *told = new;
 }
 
 /// A place among the applications that are starting. It is given up when this is dropped, or when no more steps are told.

@@ -7,6 +7,7 @@ use barbless_domain::converge::Scheduler;
 use barbless_domain::event::Failure;
 use barbless_domain::status::{self, Status, StatusCondition};
 
+use super::applications::Assignment;
 use crate::modules::Modules;
 use crate::shared::Shared;
 
@@ -14,17 +15,17 @@ use crate::shared::Shared;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns when applications may start. No status write is in flight by then.
-pub(super) async fn wait_for_modules(shared: &Shared, modules: &Modules) {
+pub(super) async fn wait_for_modules(shared: &Shared, assignment: &Assignment, modules: &Modules) {
     let mut paused = modules.paused();
     while tokio::time::timeout(INTERVAL, paused.wait_for(|paused| *paused == Some(false))).await.is_err() {
         let Some(why) = modules.scheduler(global_failure).flatten() else { continue };
-        for seen in shared.fleet.seen(None) {
+        for seen in shared.fleet.seen(None).into_iter().filter(|it| assignment.shard.contains(it.id.namespace())) {
             if paused.borrow().is_some() {
                 break;
             }
             let Some(status) = new_status(&seen, &why) else { continue };
             let name = (seen.id.namespace(), seen.id.name());
-            if let Err(error) = shared.services.cluster.write_refusal(name, &status, jiff::Timestamp::now()).await {
+            if let Err(error) = assignment.services.cluster.write_refusal(name, &status, jiff::Timestamp::now()).await {
                 tracing::warn!(application = %seen.id, error = error.chain(), "the status is not written yet");
             }
         }

@@ -44,7 +44,7 @@ pub(super) async fn admit(
             Access { verb: "create", group: access.group, resource: "applicationapprovals", ..Access::default() };
         require(cluster, &user, approve).await?;
     }
-    if query.options.show_secrets {
+    if query.reveals() {
         // A verb, because read-only roles often have `get` on every resource of a group.
         require(cluster, &user, Access { verb: "reveal", ..access }).await?;
     }

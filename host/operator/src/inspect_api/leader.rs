@@ -1,4 +1,4 @@
-//! The views that only the leader has.
+//! The views that only the replica that reconciles an application or module has.
 
 use std::collections::BTreeSet;
 
@@ -19,18 +19,25 @@ use crate::shared::Shared;
 pub const NO_SUCH_HOOK: &str = "NoSuchHook";
 
 pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
-    let ids = ids(shared, &query.scope)?;
+    let mut ids = ids(shared, &query.scope)?;
+    if let Some(index) = query.options.shard.filter(|_| query.scope == Scope::All) {
+        let shard = shared.held_shards().into_iter().find(|it| it.index == index);
+        ids.retain(|id| shard.is_some_and(|it| it.contains(id.namespace())));
+    }
     if let Some(hook) = &query.options.hook {
         confirm_hook(shared, &ids, hook)?;
     }
     let of_runs = matches!(query.view, View::Runs | View::Logs);
-    let run = query.options.run.filter(|_| of_runs);
+    let run = query.options.run.filter(|_| of_runs || query.view == View::Recording);
     let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
         return Err(Report::new("RunNotFound", format!("there is no record of run {run}")).hint(
-            "does it belong to another namespace, or to a module? The leader keeps only its own recent runs; \
+            "does it belong to another namespace, or to a module? A replica keeps only its own recent runs; \
                  barbless runs lists them",
         ));
+    }
+    if query.view == View::Recording {
+        return super::recording::document(shared, &ids, run);
     }
     let (mut items, mut bytes) = (Vec::new(), 0);
     if query.view == View::Queues && query.scope == Scope::Modules {

@@ -51,6 +51,10 @@ pub enum View {
     Dump,
     /// The plan of a version that waits for approval.
     Approval,
+    /// The revisions of the release.
+    History,
+    /// What a replay of one run needs.
+    Recording,
 }
 
 /// The parameters of a query.
@@ -63,10 +67,12 @@ pub struct Options {
     pub run: Option<u64>,
     pub failed: bool,
     pub tail: Option<usize>,
+    /// Which part of all namespaces, if the operator is sharded.
+    pub shard: Option<u32>,
 }
 
 impl View {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 14] = [
         Self::Applications,
         Self::Status,
         Self::Why,
@@ -79,6 +85,8 @@ impl View {
         Self::Render,
         Self::Dump,
         Self::Approval,
+        Self::History,
+        Self::Recording,
     ];
 
     fn as_str(self) -> &'static str {
@@ -95,11 +103,16 @@ impl View {
             Self::Render => "render",
             Self::Dump => "dump",
             Self::Approval => "approval",
+            Self::History => "history",
+            Self::Recording => "recording",
         }
     }
 
     fn needs_name(self) -> bool {
-        matches!(self, Self::Status | Self::Why | Self::Tree | Self::Snapshots | Self::Render | Self::Approval)
+        matches!(
+            self,
+            Self::Status | Self::Why | Self::Tree | Self::Snapshots | Self::Render | Self::Approval | Self::History
+        )
     }
 
     fn path_of_one(self, namespace: &str, name: &str) -> String {
@@ -119,7 +132,7 @@ impl Scope {
         Ok(Self::Module(name.to_owned()))
     }
 
-    pub(super) fn has_modules(&self) -> bool {
+    pub fn has_modules(&self) -> bool {
         matches!(self, Self::Modules | Self::Module(_))
     }
 
@@ -146,6 +159,11 @@ pub fn bad_name(bad: &BadName) -> Report {
 }
 
 impl Query {
+    /// Whether the response is not redacted.
+    pub(super) fn reveals(&self) -> bool {
+        self.options.show_secrets || self.view == View::Recording
+    }
+
     pub fn uri(&self) -> String {
         let path = match &self.scope {
             Scope::All => format!("{ROOT}/{}", self.view.as_str()),
@@ -198,7 +216,7 @@ pub(super) fn encode_error(report: Report) -> (StatusCode, Value) {
     let Report { code, message, place, hint, exit } = report;
     let status = match code.as_str() {
         "Unauthorized" => StatusCode::UNAUTHORIZED,
-        "NotLeader" | "ReviewFailed" => StatusCode::SERVICE_UNAVAILABLE,
+        "NotLeader" | "ShardNotHeld" | "ReviewFailed" => StatusCode::SERVICE_UNAVAILABLE,
         _ => STATUSES.iter().find(|it| it.0 == exit).map_or(StatusCode::INTERNAL_SERVER_ERROR, |it| it.1),
     };
     (status, json!({"reason": code, "message": message, "place": place, "hint": hint}))

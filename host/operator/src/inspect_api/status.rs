@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::errors::{not_found, refusal};
 use super::query::{Query, Scope, View, bad_name};
-use super::{tree, why};
+use super::{routing, tree, why};
 use crate::shared::LEASE;
 
 /// Longest wait for the renewal of a Lease that looks expired.
@@ -80,7 +80,7 @@ impl Reader<'_> {
             View::Status => {
                 let application = application(self.cluster, scope).await?;
                 let mut document = status(&application);
-                document["operator"] = json!(self.operator().await);
+                document["operator"] = json!(self.operator(scope.namespace()).await);
                 Ok(secrets(&application, &[]).mask_documents(None, Some(&document)).1)
             }
             View::Tree | View::Why => {
@@ -93,25 +93,34 @@ impl Reader<'_> {
                 };
                 Ok(secrets(&application, &tree.rendered).mask_documents(None, Some(&document)).1)
             }
+            View::History => {
+                let id = identity(scope, &application(self.cluster, scope).await?)?;
+                super::history::document(self.cluster, &id, options.show_secrets).await.map(Some)
+            }
             _ => Ok(None),
         }
     }
 
-    pub(super) async fn operator(&self) -> Operator {
+    /// The replica that reconciles a namespace, or else the leader.
+    pub(super) async fn operator(&self, reconciled: Option<&str>) -> Operator {
         let namespace = self.operator_namespace;
+        let lease = match routing::shard_count(self.cluster, namespace).await {
+            Ok(count) => routing::lease_of(reconciled, count),
+            Err(error) => return Operator::Unknown(error.chain()),
+        };
         let mut before: Option<LeaseHolder> = None;
         loop {
-            let holder = match self.cluster.lease_holder(namespace, LEASE).await {
+            let holder = match self.cluster.lease_holder(namespace, &lease).await {
                 Ok(Some(holder)) => holder,
                 Ok(None) => {
                     return Operator::Unknown(format!(
-                        "there is no Lease {namespace}/{LEASE}; name the operator's namespace with --operator-namespace, unless this is barbless dev"
+                        "there is no Lease {namespace}/{lease}; name the operator's namespace with --operator-namespace, unless this is barbless dev"
                     ));
                 }
                 Err(error) => return Operator::Unknown(error.chain()),
             };
             let Some(renewed) = holder.renewed.filter(|_| !holder.identity.is_empty()) else {
-                return Operator::Down(format!("nobody holds the Lease {namespace}/{LEASE}"));
+                return Operator::Down(format!("nobody holds the Lease {namespace}/{lease}"));
             };
             let is_fresh = Timestamp::now().duration_since(renewed).unsigned_abs() <= holder.duration;
             match before {
@@ -119,11 +128,12 @@ impl Reader<'_> {
                 None if !is_fresh => tokio::time::sleep((holder.duration / 3).min(SECOND_LOOK)).await,
                 Some(before) if before == holder => {
                     return Operator::Down(format!(
-                        "{} has not renewed the Lease {namespace}/{LEASE} since {renewed:.0}",
+                        "{} has not renewed the Lease {namespace}/{lease} since {renewed:.0}",
                         holder.identity
                     ));
                 }
-                _ => return Operator::Running(format!("{} is the leader", holder.identity)),
+                _ if lease == LEASE => return Operator::Running(format!("{} is the leader", holder.identity)),
+                _ => return Operator::Running(format!("{} holds the Lease {lease}", holder.identity)),
             }
             before = Some(holder);
         }
@@ -165,6 +175,7 @@ pub fn status(application: &Value) -> Value {
         "deletionStep",
         "suspensionStep",
         "pendingApproval",
+        "update",
     ] {
         document[field] = application["status"][field].clone();
     }

@@ -56,7 +56,8 @@ pub fn quoted(word: &str) -> String {
 }
 
 pub(super) async fn explain(reader: &Reader<'_>, status: &Value, tree: &Tree) -> Diagnosis {
-    let (mut diagnosis, origin) = diagnose(status, &reader.operator().await, reader.operator_namespace, &tree.roots);
+    let (mut diagnosis, origin) =
+        diagnose(status, &reader.operator(status["namespace"].as_str()).await, reader.operator_namespace, &tree.roots);
     diagnosis.notes.extend_from_slice(&tree.notes);
     for Suggestion { command, .. } in &mut diagnosis.next {
         if command.starts_with("barbless") && reader.operator_namespace != crate::shared::DEFAULT_NAMESPACE {

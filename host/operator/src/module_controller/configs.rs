@@ -112,6 +112,16 @@ pub(super) async fn follow(
     }
 }
 
+/// Checks a ModuleConfig, except for the rules that compare with the applied settings.
+pub(crate) async fn check_config(
+    shared: &Shared,
+    modules: &Modules,
+    name: &str,
+    object: &Value,
+) -> Result<(), Failure> {
+    judge(shared, modules, name, &Config::of(object), None).await.map(drop)
+}
+
 async fn judge(
     shared: &Shared,
     modules: &Modules,

@@ -3,7 +3,7 @@
 use barbless_domain::package::PackageSource;
 use tar::EntryType::{self, Char, Directory, Fifo, GNULongName, Link, Regular, Symlink, XHeader};
 
-use crate::catalog::archive::{pack, unpack, unpack_within};
+use crate::catalog::archive::{pack, unpack, unpack_chart, unpack_within};
 
 /// Past the checks that the tar library makes when it writes.
 fn header(kind: EntryType, path: &[u8], mode: u32, size: u64) -> Vec<u8> {
@@ -41,7 +41,6 @@ fn hostile_archives_are_refused() {
         (vec![entry(Fifo, "a", "")], "not a regular file"),
         (vec![entry(XHeader, "x", "22 GNU.sparse.major=1\n"), file("a")], "not a regular file"),
         (vec![header(Regular, b"a", 0o4755, 0)], "setuid"),
-        (vec![file("a/.wh.b")], "whiteout"),
         (vec![file("a"), file("./a")], "twice"),
         (vec![file("a"), file("A")], "in case only"),
         (vec![file("a"), file("a/b")], "below a file"),
@@ -71,4 +70,27 @@ fn later_layers_win_and_code_that_a_build_would_run_is_left_out() {
     let source = PackageSource::new().with("a", "old").with(&format!("templates/{}", "long".repeat(50)), "y");
     let upper = [entry(Directory, "./", ""), file("./a"), file(".git/config"), file("hooks/h/build.rs")].concat();
     assert_eq!(unpack(&[pack(&source).unwrap().0, upper]), Ok(source.with("a", "x")));
+}
+
+#[test]
+fn whiteouts_hide_files_and_folders_of_earlier_layers_only() {
+    let lower = ["a", "ab", "b/c", "b.txt", "d/old", "e/kept"].map(file).concat();
+    let upper = ["d/new", ".wh.a", ".wh.b", "d/.wh..wh..opq", "e/.wh.absent"].map(file).concat();
+    let source = unpack(&[lower, upper]).unwrap();
+    assert_eq!(Vec::from_iter(source.iter().map(|(path, _)| path)), ["ab", "b.txt", "d/new", "e/kept"]);
+}
+
+#[test]
+fn a_zstd_layer_may_have_many_frames() {
+    let frame = |path| ruzstd::encoding::compress_to_vec(&*file(path), ruzstd::encoding::CompressionLevel::Fastest);
+    let layer = [frame("a"), vec![0x50, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7], frame("b")].concat();
+    assert_eq!(unpack(std::slice::from_ref(&layer)), Ok(PackageSource::new().with("a", "x").with("b", "x")));
+    assert_eq!(unpack(&[layer[..layer.len() - 8].to_vec()]).unwrap_err().reason, "BadArchive");
+}
+
+#[test]
+fn the_files_of_a_chart_are_in_one_folder() {
+    assert_eq!(unpack_chart(&file("web/values.yaml")), Ok(PackageSource::new().with("values.yaml", "x")));
+    assert_eq!(unpack_chart(&file("values.yaml")).unwrap_err().reason, "BadPath");
+    assert_eq!(unpack_chart(&["a/x", "b/x"].map(file).concat()).unwrap_err().reason, "DuplicateFile");
 }

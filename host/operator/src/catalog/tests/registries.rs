@@ -81,7 +81,7 @@ async fn lies_and_endless_answers_are_refused() {
             "long" => with("size", 100_000.into()),
             "huge" => with("size", (10_u64 << 30).into()),
             "negative" => with("size", (-1).into()),
-            "zstd" => with("mediaType", "application/vnd.oci.image.layer.v1.tar+zstd".into()),
+            "xz" => with("mediaType", "application/vnd.oci.image.layer.v1.tar+xz".into()),
             os @ ("linux" | "plan9") => {
                 let mut entry = descriptor(&image.media_type, &image.manifest);
                 entry["platform"] = json!({"os": os, "architecture": "amd64"});
@@ -113,7 +113,7 @@ async fn lies_and_endless_answers_are_refused() {
         ("long", "not 100000"),
         ("huge", "the limits are"),
         ("negative", "the limits are"),
-        ("zstd", "not tar or tar+gzip"),
+        ("xz", "not tar, tar+gzip"),
         ("plan9", "no entry for linux/amd64"),
         ("endless", "exceeds 4194304 bytes"),
         ("circle", "too many redirects"),
@@ -272,4 +272,44 @@ async fn a_self_signed_ca_certificate_is_trusted_only_as_given_and_for_its_name_
             other => panic!("{name} {last_year}: {other:?}"),
         }
     }
+}
+
+/// The clock is simulated.
+#[tokio::test(start_paused = true)]
+async fn a_download_that_trickles_and_an_upload_without_an_answer_end() {
+    use std::time::Duration;
+    let trickle = || {
+        futures::stream::unfold((), async |()| {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            Some((Ok::<_, String>(" "), ()))
+        })
+    };
+    // An idle runtime skips to the next timer, also while it waits for a socket.
+    tokio::spawn(futures::StreamExt::count(trickle()));
+    let host = serve(move |_, _| Body::from_stream(trickle()).into_response()).await;
+    let message = client(&host).read("p", Part::Tag("a")).await.unwrap_err().message;
+    assert!(message.ends_with("no complete response within 62s"), "{message}");
+
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let registry = Registry::for_push(client(&silent.local_addr().unwrap().to_string()).access).unwrap();
+    let message = registry.upload("p", "a", &Image::of(&source("p", "1.0.0")).unwrap()).await.unwrap_err().message;
+    assert!(message.ends_with("no complete response within 300s"), "{message}");
+}
+
+#[tokio::test]
+async fn an_identity_token_is_exchanged_with_a_post() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let realm = format!("http://{}/token", listener.local_addr().unwrap());
+    let exchange = async |form: String| {
+        let expected =
+            "service=s&scope=repository%3Ar%2Fp%3Apull&grant_type=refresh_token&client_id=barbless&refresh_token=a%2Bb";
+        json!({"access_token": if form == expected { "t" } else { "wrong" }}).to_string()
+    };
+    tokio::spawn(
+        axum::serve(listener, axum::Router::new().route("/token", axum::routing::post(exchange))).into_future(),
+    );
+    let host = serve(move |_, login| if login == "Bearer t" { "{}".into_response() } else { challenge(&realm) }).await;
+    let credentials = Some(Credentials { user: "<token>".to_owned(), password: "a+b".to_owned() });
+    let registry = Registry::new(Access { credentials, ..client(&host).access }).unwrap();
+    assert_eq!(registry.read("p", Part::Tag("a")).await.unwrap(), b"{}");
 }
