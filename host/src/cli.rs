@@ -18,7 +18,7 @@ mod permissions;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
-pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Skip};
+pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip};
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use permissions::Permissions;

@@ -35,6 +35,10 @@ pub enum DebugCommand {
     Skip(Skip),
     /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
     Approve(Approve),
+    /// List the revisions of an application or module.
+    History(One),
+    /// Restore the objects of an earlier revision, until the settings or the version change.
+    Rollback(Rollback),
 }
 
 /// Which cluster, as whom, and where its operator is.
@@ -214,6 +218,26 @@ pub struct Approve {
     /// Show the request and approve nothing.
     #[arg(long)]
     pub dry_run: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Listing,
+}
+
+/// `barbless rollback`
+#[derive(Debug, Args)]
+pub struct Rollback {
+    /// Which application or module.
+    #[command(flatten)]
+    pub named: Named,
+    /// A revision, as `barbless history` lists it. Default: the newest successful one before the last.
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    pub revision: Option<u32>,
+    /// Wait until the objects are restored and ready.
+    #[arg(long)]
+    pub wait: bool,
+    /// How long to wait.
+    #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration, requires = "wait")]
+    pub timeout: Duration,
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,

@@ -14,7 +14,7 @@ use super::Output;
          release are fetched and assessed locally instead."
 )]
 pub struct Health {
-    /// Name of the application, or NAMESPACE/NAME.
+    /// Name of the application, NAMESPACE/NAME, or module/NAME.
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     pub application: Option<String>,
     /// Assess the manifests in this file (YAML or JSON, several documents or a List; `-` for standard input).

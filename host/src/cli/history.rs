@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 
 /// Output format of a list.
@@ -83,6 +84,9 @@ pub struct Logs {
     /// Show only this many of the most recent lines.
     #[arg(long, value_name = "N")]
     pub tail: Option<usize>,
+    /// Keep printing the logs of runs as they end.
+    #[arg(short, long)]
+    pub follow: bool,
     /// Show redacted values.
     #[arg(long)]
     pub show_secrets: bool,
@@ -101,8 +105,16 @@ pub struct Logs {
 pub struct Replay {
     /// The run ID, as shown by `barbless runs`.
     pub run: u64,
-    /// Folder in which `barbless dev --data-dir` stores its records.
-    #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
+    /// The application of the run, or module/NAME. Default: any application in the namespace.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
+    pub application: Option<String>,
+    /// Namespace of the application. Default: the namespace of the current context.
+    #[arg(short, long)]
+    pub namespace: Option<String>,
+    /// Folder in which `barbless dev --data-dir` stores its records. Default: query the operator, which needs the RBAC verb
+    /// `reveal`.
+    #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR", default_value = "", hide_default_value = true,
+        value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub data_dir: PathBuf,
     /// Run this component instead of the recorded one.
     #[arg(long, value_name = "NEW.wasm")]
@@ -126,6 +138,9 @@ pub struct Replay {
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
+    /// The cluster; takes precedence over --data-dir.
+    #[command(flatten)]
+    pub connection: super::Connection,
 }
 
 /// `barbless test`

@@ -1,5 +1,5 @@
 //! The commands that inspect and unblock applications and modules: `get`, `status`, `why`, `tree`, `queue`, `snapshots`,
-//! `scheduler`, `dump`, `retry`, `skip` and `approve`.
+//! `scheduler`, `dump`, `history`, `retry`, `skip`, `approve` and `rollback`.
 //!
 //! Each view is one JSON document, the same for a command and over the API; tables are made of that document. What the
 //! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
@@ -10,6 +10,7 @@ use std::time::Duration;
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report, printable};
+use barbless_engine::run_store::Recording;
 use barbless_operator::inspect_api::errors::{not_found, refusal};
 use barbless_operator::inspect_api::query::Options;
 use barbless_operator::inspect_api::query::{Query, Scope, View};
@@ -23,6 +24,7 @@ use text::Style;
 
 mod approve;
 mod client;
+mod rollback;
 mod session;
 mod text;
 
@@ -54,6 +56,8 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
             annotate(&args.named, args.output, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
         }
         DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
+        DebugCommand::History(args) => one(args, View::History, plain, text::history).await,
+        DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await,
         DebugCommand::Skip(args) => {
             Box::pin(confirm_hooks(args)).await?;
             annotate(&args.named, args.output, |requests| skips(args, requests)).await
@@ -118,14 +122,26 @@ pub(crate) async fn records(
     options: Options,
     logs: bool,
 ) -> Result<Vec<Value>, Report> {
-    let session = Session::open(&selection.connection).await;
-    let session = session.map_err(|report| {
-        report.hint("select a cluster with --kubeconfig, or the records of barbless dev with --data-dir")
-    })?;
+    let session = Session::open(&selection.connection).await.map_err(no_cluster)?;
     let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces)?;
     let is_one = options.run.is_some() && !logs;
     let document = session.ask(&Query { scope, view: if logs { View::Logs } else { View::Runs }, options }).await?;
     Ok(if is_one { vec![document] } else { list(&document["items"]).to_vec() })
+}
+
+/// What `barbless replay` needs of a run, from the operator.
+pub(crate) async fn recording(args: &cli::Replay) -> Result<Recording, Report> {
+    let session = Session::open(&args.connection).await.map_err(no_cluster)?;
+    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), false)?;
+    let options = Options { run: Some(args.run), ..Options::default() };
+    let document = session.ask(&Query { scope, view: View::Recording, options }).await?;
+    serde_json::from_value(document).map_err(|_| {
+        Report::new("BadAnswer", "the operator's record cannot be read").hint("use the operator's version of barbless")
+    })
+}
+
+fn no_cluster(report: Report) -> Report {
+    report.hint("select a cluster with --kubeconfig, or the records of barbless dev with --data-dir")
 }
 
 /// `barbless render NAMESPACE/NAME`

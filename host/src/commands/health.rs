@@ -7,9 +7,12 @@ use barbless_cluster::Cluster;
 use barbless_domain::grant::Grant;
 use barbless_domain::health::{ApplicationHealth, ResourceHealth};
 use barbless_domain::identity::ApplicationId;
+use barbless_engine::format::MODULE;
 use barbless_engine::health::{Assessed, Assessor, Component, HealthChecks, files, summarize};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::{bundle, setup};
+use barbless_operator::inspect_api::query::Scope;
+use barbless_operator::inspect_api::status;
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 
@@ -106,24 +109,22 @@ async fn of_application(
     components: &[Component<'_>],
 ) -> Result<ApplicationHealth, Report> {
     let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
-    let (namespace, name) =
-        name.split_once(['/', '.']).unwrap_or((args.namespace.as_deref().unwrap_or(client.default_namespace()), name));
-    let id = ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error))?;
+    let scope = match name.split_once('/') {
+        Some((MODULE, name)) => Scope::of_module(name)?,
+        _ => {
+            let default = args.namespace.as_deref().unwrap_or(client.default_namespace());
+            let (namespace, name) = name.split_once(['/', '.']).unwrap_or((default, name));
+            Scope::One(ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error))?)
+        }
+    };
     let cluster = Cluster::new(client);
+    let object = status::application(&cluster, &scope).await?;
+    let id = status::identity(&scope, &object)?;
     let absent = |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint);
-    let seen = cluster.application(&id).await?;
-    let seen = seen.ok_or_else(|| {
-        absent(
-            "ApplicationNotFound",
-            "there is no such Application",
-            "name its namespace with -n; for a module use barbless tree",
-        )
-    })?;
     let not_installed =
         || absent("NotAssessed", "the application has no health now", "status.summary says what it waits for");
     if components.is_empty() && args.checks == HealthChecks::default() {
-        let health = seen.application.status.as_ref().and_then(|status| status.health.clone());
-        return health.ok_or_else(not_installed);
+        return serde_json::from_value(object["status"]["health"].clone()).map_err(|_| not_installed());
     }
     let mut all = Vec::new();
     for one in cluster.latest_release(&id).await?.ok_or_else(not_installed)?.objects {

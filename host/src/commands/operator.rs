@@ -23,7 +23,7 @@ pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
     let operator = tokio::select! {
         biased;
         () = &mut interrupted => return Ok(Exit::Ok),
-        operator = Box::pin(Operator::start(client, sandbox, config)) => operator?,
+        operator = Box::pin(Operator::start_sharded(client, sandbox, config, args.shards)) => operator?,
     };
     Box::pin(operator.run(interrupted)).await.map(|()| Exit::Ok)
 }

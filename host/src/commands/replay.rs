@@ -11,11 +11,11 @@ use barbless_domain::external::Exchange;
 use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::{LimitOverrides, RECORD_INPUT_BYTES};
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, RunRecord};
 use barbless_engine::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use barbless_engine::report::{Exit, Report};
-use barbless_engine::run_store::{Archive, component_digest};
+use barbless_engine::run_store::{Recording, component_digest};
 use barbless_engine::{bundle, setup};
 use barbless_sandbox::{Component, Recorded, Sandbox};
 use serde_json::json;
@@ -36,18 +36,22 @@ const COMPONENT_BYTES: u64 = barbless_domain::limits::COMPONENT_BYTES;
 /// # Errors
 /// A report for the user.
 pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
-    let archive = runs::open(&args.data_dir)?;
-    let record = runs::find(&archive, args.run)?;
-    let input = input(&archive, &record)?;
-    let (bytes, words) = component(args, &archive, &record)?;
-    let recorded_limits = archive.limits(&record).map_err(|error| runs::report(&error))?;
-    let limits = LimitOverrides::merged([&recorded_limits, &args.limits.overrides()]);
-    let sandbox = setup::sandbox(Some(args.data_dir.join("components")))?.with_overrides(limits);
-    let exchanges = archive.exchanges(&record).map_err(|error| runs::report(&error))?;
+    let (recording, cache) = if args.data_dir.as_os_str().is_empty() || args.connection.is_given() {
+        (Box::pin(super::debug::recording(args)).await?, setup::default_cache())
+    } else {
+        let archive = runs::open(&args.data_dir)?;
+        let read = Recording::read(&archive, runs::find(&archive, args.run)?).map_err(|error| runs::report(&error))?;
+        (read.ok_or_else(|| Recording::not_kept(args.run))?, Some(args.data_dir.join("components")))
+    };
+    let input = Arc::new(recording.input().ok_or_else(|| Recording::not_kept(args.run))?);
+    let kept = recording.component();
+    let Recording { record, limits, exchanges, .. } = recording;
+    let (bytes, words) = component(args, kept.clone(), &record)?;
+    let sandbox = setup::sandbox(cache)?.with_overrides(LimitOverrides::merged([&limits, &args.limits.overrides()]));
     let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input, &exchanges).await?;
     let mut notes = Vec::new();
     if args.component.is_some() {
-        notes = changed_bindings(&sandbox, &archive, &record, bytes.clone()).await;
+        notes = changed_bindings(&sandbox, kept, &record, bytes.clone()).await;
     }
     if let Some(path) = &args.save_fixture {
         test::save(path, &record, &input, &exchanges, &outcome)?;
@@ -97,25 +101,13 @@ fn nothing_to_compare(end: &RunEnd) -> Option<&'static str> {
     }
 }
 
-fn input(archive: &Archive, record: &RunRecord) -> Result<Arc<RunInput>, Report> {
-    let input = archive.input(record).map_err(|error| runs::report(&error))?;
-    input.map(Arc::new).ok_or_else(|| {
-        Report::new("InputNotKept", format!("the inputs of run {} are not kept", record.id)).hint(format!(
-            "inputs of more than {} MiB are not kept, and the oldest are deleted to make room; `barbless runs -o wide` \
-             shows which runs can be replayed. A filter on the bindings makes snapshots smaller",
-            RECORD_INPUT_BYTES / 1024 / 1024
-        ))
-    })
-}
-
 /// The bytes of the component that is to run, and where they come from.
-fn component(args: &Replay, archive: &Archive, record: &RunRecord) -> Result<(Vec<u8>, String), Report> {
+fn component(args: &Replay, kept: Option<Vec<u8>>, record: &RunRecord) -> Result<(Vec<u8>, String), Report> {
     if let Some(path) = &args.component {
         let place = path.display().to_string();
         let bytes = bundle::read_bounded(path, COMPONENT_BYTES).map_err(|report| report.at(place.clone()))?;
         return Ok((bytes, place));
     }
-    let kept = archive.component(&record.component).map_err(|error| runs::report(&error))?;
     let words = format!("the component of run {}", record.id);
     if let Some(bytes) = kept {
         return Ok((bytes, words));
@@ -176,9 +168,9 @@ async fn run(
 }
 
 /// What a changed component watches otherwise than the recorded one: its snapshots would have been others.
-async fn changed_bindings(sandbox: &Sandbox, archive: &Archive, record: &RunRecord, bytes: Vec<u8>) -> Vec<String> {
+async fn changed_bindings(sandbox: &Sandbox, kept: Option<Vec<u8>>, record: &RunRecord, bytes: Vec<u8>) -> Vec<String> {
     // Only a remark depends on it.
-    let Ok(Some(recorded)) = archive.component(&record.component) else { return Vec::new() };
+    let Some(recorded) = kept else { return Vec::new() };
     let (Ok(old), Ok(new)) = (load(sandbox, recorded, "").await, load(sandbox, bytes, "").await) else {
         return Vec::new();
     };

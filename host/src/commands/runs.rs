@@ -19,6 +19,10 @@ use crate::cli::{Listing, Logs, Runs, Selection};
 use crate::commands::debug;
 use crate::output::{self, plain_table, tell};
 
+/// Between two polls of `logs --follow`, and the newest lines that each reads.
+const FOLLOW_INTERVAL: std::time::Duration = std::time::Duration::from_secs(2);
+const FOLLOW_LINES: usize = 2_000;
+
 /// Which records are wanted.
 struct Wanted<'a> {
     namespace: Option<&'a str>,
@@ -272,9 +276,44 @@ fn description(run: &Value) -> String {
 pub(crate) fn logs(args: &Logs) -> Result<Exit, Report> {
     let (application, options) = selected(args.what.as_deref(), &args.selection);
     let options = Options { show_secrets: args.show_secrets, tail: args.tail, ..options };
-    let entries = documents(&args.selection, application, options, true)?;
+    if args.follow {
+        return follow(args, application, options);
+    }
+    print_logs(args, &documents(&args.selection, application, options, true)?).map(|()| Exit::Ok)
+}
+
+/// Polls until it is interrupted. It outlasts a restart of the operator, whose run IDs start again.
+fn follow(args: &Logs, application: Option<&str>, options: Options) -> Result<Exit, Report> {
+    let run_of = |entry: &Value| json!([entry["application"], entry["run"], entry["started"]]).to_string();
+    let mut entries = documents(&args.selection, application, Options { tail: None, ..options.clone() }, true)?;
+    let mut seen: BTreeSet<String> = entries.iter().map(run_of).collect();
+    keep_tail(&mut entries, args.tail);
+    print_logs(args, &entries)?;
+    let (options, mut is_interrupted) = (Options { tail: Some(FOLLOW_LINES), ..options }, false);
+    // One run has nothing more to say.
+    while options.run.is_none() {
+        std::thread::sleep(FOLLOW_INTERVAL);
+        match documents(&args.selection, application, options.clone(), true) {
+            Ok(mut entries) => {
+                entries.retain(|entry| !seen.contains(&run_of(entry)));
+                if entries.len() == FOLLOW_LINES {
+                    tell("lines may be missing here: hooks log faster than this command reads");
+                }
+                seen.extend(entries.iter().map(run_of));
+                print_logs(args, &entries)?;
+                is_interrupted = false;
+            }
+            Err(report) if report.exit == Exit::Denied => return Err(report),
+            Err(_) if std::mem::replace(&mut is_interrupted, true) => {}
+            Err(report) => tell(&printable(&format!("retrying: {}: {}", report.code, report.message), false)),
+        }
+    }
+    Ok(Exit::Ok)
+}
+
+fn print_logs(args: &Logs, entries: &[Value]) -> Result<(), Report> {
     let mut text = String::new();
-    for entry in &entries {
+    for entry in entries {
         match args.output {
             Listing::Json => text.push_str(&format!("{entry}\n")),
             Listing::Yaml => text.push_str(&format!("---\n{}", output::yaml(entry)?)),
@@ -284,8 +323,7 @@ pub(crate) fn logs(args: &Logs) -> Result<Exit, Report> {
             }
         }
     }
-    output::print(&text)?;
-    Ok(Exit::Ok)
+    output::print(&text)
 }
 
 /// `12 feeds info: the list of feeds changed count=2`, with the time and the application first if there is room.

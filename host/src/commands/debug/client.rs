@@ -1,4 +1,4 @@
-//! Finds the leader and asks it; decision 17 has the reasons.
+//! Finds the replica that has the answer and asks it; decision 17 has the reasons.
 //!
 //! Whatever carries the bytes, credentials are sent only inside a TLS connection whose peer has a certificate of the CA
 //! that the API server has in the operator's namespace.
@@ -8,16 +8,20 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response, StatusCode, header};
 use barbless_cluster::TrustStore;
+use barbless_domain::shard::Shard;
+use barbless_engine::format::{list, text_of};
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::query::{ANSWER_BYTES, Query, decode_error};
+use barbless_operator::inspect_api::leader::NO_SUCH_HOOK;
+use barbless_operator::inspect_api::query::{ANSWER_BYTES, Options, Query, Scope, View, decode_error};
+use barbless_operator::inspect_api::routing;
+use barbless_operator::inspect_api::runs::keep_tail;
 use barbless_operator::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
-use barbless_operator::shared::LEASE;
 use hyper_util::rt::TokioIo;
 use kube::client::ConfigExt as _;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -43,18 +47,56 @@ fn no_operator(namespace: &str, message: &str) -> Report {
 
 pub(super) async fn ask(session: &Session<'_>, query: &Query) -> Result<Value, Report> {
     let config = configuration(session).await?;
+    let count = match session.args.operator_address.is_some() || query.scope.has_modules() {
+        true => 1,
+        false => routing::shard_count(&session.cluster, &session.args.operator_namespace).await.map_err(refusal)?,
+    };
+    if count == 1 || query.scope != Scope::All {
+        return ask_holder(session, &config, &routing::lease_of(query.scope.namespace(), count), query).await;
+    }
+    if query.options.run.is_some() {
+        return Err(
+            Report::new("ShardRequired", "each replica numbers its own runs").hint("name the namespace with -n")
+        );
+    }
+    let mut answers = Vec::new();
+    for index in 0..count {
+        let query = Query { options: Options { shard: Some(index), ..query.options.clone() }, ..query.clone() };
+        answers.push(Box::pin(ask_holder(session, &config, &Shard::lease_name(index), &query)).await);
+    }
+    merge(query, answers)
+}
+
+/// One list of the answers of all shards.
+fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value, Report> {
+    if answers.iter().any(Result::is_ok) {
+        answers.retain(|it| !it.as_ref().is_err_and(|report| report.code == NO_SUCH_HOOK));
+    }
+    let mut items = Vec::new();
+    for answer in answers {
+        items.extend_from_slice(list(&answer?["items"]));
+    }
+    let keys: &[&str] =
+        if matches!(query.view, View::Runs | View::Logs) { &["started"] } else { &["namespace", "name"] };
+    items.sort_by_cached_key(|item| Vec::from_iter(keys.iter().map(|key| text_of(&item[key]).to_owned())));
+    keep_tail(&mut items, query.options.tail);
+    Ok(json!({"items": items}))
+}
+
+async fn ask_holder(session: &Session<'_>, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
     // Before the connection is made: a credential plugin may wait for the user.
-    let mut request = with_credentials(&config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
+    let mut request = with_credentials(config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
     let tls = config.rustls_client_config().map_err(|error| Report::of("BadKubeconfig", &error))?;
     if !tls.client_auth_cert_resolver.has_certs() {
         // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
         request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));
     }
     let name = ServerName::try_from(SERVER_NAME).expect("the constant is a host name");
-    let stream = TlsConnector::from(Arc::new(tls)).connect(name, dial(session).await?).await.map_err(|error| {
-        Report::of("OperatorNotVerified", &error)
-            .hint("no credentials were sent; check --operator-namespace and --operator-address")
-    })?;
+    let stream =
+        TlsConnector::from(Arc::new(tls)).connect(name, dial(session, lease).await?).await.map_err(|error| {
+            Report::of("OperatorNotVerified", &error)
+                .hint("no credentials were sent; check --operator-namespace and --operator-address")
+        })?;
     let exchange = async {
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection);
@@ -101,15 +143,15 @@ async fn with_credentials(config: &kube::Config, query: &Query) -> Result<Reques
     Ok(echo.oneshot(request).await?.into_body())
 }
 
-async fn dial(session: &Session<'_>) -> Result<Box<dyn Stream>, Report> {
+async fn dial(session: &Session<'_>, lease: &str) -> Result<Box<dyn Stream>, Report> {
     if let Some(address) = &session.args.operator_address {
         return direct(address).await;
     }
     let namespace = &session.args.operator_namespace;
-    let leader = session.cluster.lease_holder(namespace, LEASE).await.map_err(refusal)?;
+    let leader = session.cluster.lease_holder(namespace, lease).await.map_err(refusal)?;
     let leader = leader
         .filter(|it| !it.identity.is_empty())
-        .ok_or_else(|| no_operator(namespace, "no operator holds the Lease"))?;
+        .ok_or_else(|| no_operator(namespace, &format!("no operator holds the Lease {lease}")))?;
     if let Some(address) = leader.annotations.get(ADDRESS_ANNOTATION).filter(|it| !it.is_empty()) {
         return direct(address).await;
     }

@@ -127,6 +127,18 @@ pub(super) fn applications(document: &Value, style: Style) -> String {
     table(list(&document["items"]), &columns, &wide, style)
 }
 
+pub(super) fn history(document: &Value, style: Style) -> String {
+    let columns = [
+        ("REVISION", "/revision"),
+        ("AGE", "/updated"),
+        ("STATUS", "/status"),
+        ("VERSION", "/version"),
+        ("ROLLBACK-OF", "/rollbackOf"),
+        ("DESCRIPTION", "/description"),
+    ];
+    table(list(&document["items"]), &columns, &[("OBJECTS", "/objects")], style)
+}
+
 pub(super) fn status(it: &Value, style: Style) -> String {
     let tracking = &it["tracking"];
     let remaining = tracking["remaining"].as_u64().filter(|remaining| *remaining > 0);
@@ -136,6 +148,7 @@ pub(super) fn status(it: &Value, style: Style) -> String {
         ("installed", cell(&it["currentVersion"])),
         ("state", said(&it["state"], &it["message"], 14)),
         ("health", said(&it["health"]["status"], &it["health"]["message"], 14)),
+        ("update", said(&it["update"]["reason"], &it["update"]["message"], 14)),
         ("help", cell(&it["tip"])),
         (
             "generation",

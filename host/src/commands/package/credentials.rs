@@ -46,7 +46,6 @@ fn ask(program: &str, server: &str) -> Result<Option<Credentials>, Box<dyn std::
     let answer: Value = serde_json::from_str(&said).map_err(|_| "its output is not JSON")?;
     match [&answer["Username"], &answer["Secret"]].map(text_of) {
         ["", _] => Ok(None),
-        ["<token>", _] => Err("identity tokens are not supported; pass --username and --password-stdin".into()),
         [user, password] => Ok(Some(Credentials { user: user.to_owned(), password: password.to_owned() })),
     }
 }
