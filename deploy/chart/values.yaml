@@ -9,6 +9,9 @@ imagePullSecrets: []
 
 # One replica is the leader. All replicas serve the admission webhook.
 replicaCount: 2
+# Spread the Applications over the replicas in this many shards, by namespace (docs/operating/sharding.md).
+# With 1, the leader reconciles all of them.
+shards: 1
 
 # Manage only the Applications in this namespace. Default: all namespaces.
 watchNamespace: ""
@@ -124,6 +127,11 @@ resources:
   limits: {memory: 6Gi}
 # Size limit of the emptyDir for cached bundles, compiled components and run records. All other state is in the cluster.
 dataSizeLimit: 8Gi
+# Keep that data on a PVC of size `dataSizeLimit` for each replica. The operator then runs as a StatefulSet.
+persistence:
+  enabled: false
+  # Default: the cluster's default StorageClass.
+  storageClassName: ""
 
 # Use "0.0.0.0" on nodes without IPv6 support in the kernel.
 bindAddress: "[::]"

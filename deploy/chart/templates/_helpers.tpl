@@ -6,6 +6,10 @@ barbless, and those outside of it are named after the namespace.
 {{ if hasPrefix "barbless" .Release.Namespace }}{{ .Release.Namespace }}{{ else }}barbless.{{ .Release.Namespace }}{{ end }}
 {{- end }}
 
+{{- define "barbless.kind" -}}
+{{ if dig "enabled" false (.Values.persistence | default dict) }}StatefulSet{{ else }}Deployment{{ end }}
+{{- end }}
+
 {{- define "barbless.modulesNamespace" -}}
 {{ .Values.modules.namespace | default (print .Release.Namespace "-modules") }}
 {{- end }}

@@ -1,10 +1,30 @@
+{{- $isPersistent := eq (include "barbless.kind" .) "StatefulSet" }}
+{{- $shards := .Values.shards | default 1 | int }}
+{{- if and (gt $shards 1) .Values.watchNamespace }}
+{{- fail "shards must be 1 with watchNamespace: a namespace belongs to one shard" }}
+{{- end }}
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ include "barbless.kind" . }}
 {{ include "barbless.own" . }}
 spec:
   replicas: {{ .Values.replicaCount }}
+  {{- if $isPersistent }}
+  serviceName: barbless
+  podManagementPolicy: Parallel
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.dataSizeLimit | quote }}}}
+        {{- with .Values.persistence.storageClassName }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  {{- else }}
   strategy:
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "barbless.selector" . | nindent 6 }}
@@ -21,7 +41,12 @@ spec:
       enableServiceLinks: false
       # preStop, 20 s for applications to finish their writes, then open requests and the last spans.
       terminationGracePeriodSeconds: 45
-      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- $security := .Values.podSecurityContext | default dict | deepCopy }}
+      {{- if and $isPersistent $security.runAsGroup }}
+      {{- /* A recursive change would make the folder group-writable, and the operator would refuse its cache. */}}
+      {{- $security = merge $security (dict "fsGroup" $security.runAsGroup "fsGroupChangePolicy" "OnRootMismatch") }}
+      {{- end }}
+      securityContext: {{ toJson $security }}
       {{- range $key, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
       {{- if $value }}
       {{ $key }}: {{ toJson $value }}
@@ -51,6 +76,9 @@ spec:
             - --log-format={{ .Values.log.format }}
             {{- if .Values.webhook.enabled }}
             - --webhook-configuration={{ include "barbless.global" . }}
+            {{- end }}
+            {{- if gt $shards 1 }}
+            - --shards={{ $shards }}
             {{- end }}
             {{- with .Values.watchNamespace }}
             - --watch-namespace={{ . }}
@@ -115,7 +143,9 @@ spec:
             {{- end }}
       volumes:
         - {name: config, configMap: {name: barbless}}
+        {{- if not $isPersistent }}
         - {name: data, emptyDir: {sizeLimit: {{ .Values.dataSizeLimit | quote }}}}
+        {{- end }}
         - {name: tmp, emptyDir: {sizeLimit: 1Gi}}
         {{- if and .Values.modules.enabled .Values.modules.volume }}
         - {{ merge (dict "name" "modules") .Values.modules.volume | toJson }}

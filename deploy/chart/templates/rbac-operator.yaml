@@ -1,16 +1,17 @@
 {{- if .Values.rbac.create }}
 {{- $global := include "barbless.global" . }}
-# In its own namespace: the Lease and the certificates. RBAC cannot restrict `create` to a name.
+# In its own namespace: the Leases, the certificates, and the credentials of repositories.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "barbless.own" . }}
 rules:
-  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless], verbs: [get, update]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, create, update]}
   - {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls, barbless-record-key], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls, barbless-record-key], verbs: [update]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [barbless-ca], verbs: [get, list, watch, update]}
   {{- if .Values.modules.enabled }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-platform], verbs: [patch]}
   # The address of the leader.
   - {apiGroups: [""], resources: [pods], verbs: [get]}
   {{- end }}
@@ -25,7 +26,7 @@ kind: ClusterRole
 rules:
   - {apiGroups: [deckhouse.io], resources: [applicationapprovals, packagerepositories], verbs: [get, list, watch]}
   {{- if .Values.watchNamespace }}
-  - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get]}
+  - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get, list, watch]}
   {{- else }}
   - {apiGroups: [deckhouse.io], resources: [packagerepositories], verbs: [patch]}
   # To notice installed modules after a start without --modules.

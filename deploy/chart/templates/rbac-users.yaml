@@ -38,12 +38,12 @@ kind: ClusterRole
 rules:
   - {apiGroups: [deckhouse.io], resources: [applicationpackages, applicationpackageversions], verbs: [get, list, watch]}
 ---
-# Finding the leader, verifying its certificate, and reaching it through the API server.
+# Finding a replica, verifying its certificate, and reaching it through the API server.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "barbless.metadata" (list . "barbless-connect" .Release.Namespace) }}
 rules:
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless], verbs: [get]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [barbless-ca], verbs: [get]}
   - {apiGroups: [""], resources: [pods/proxy], verbs: [get]}
 {{- with .Values.rbac.inspectSubjects }}

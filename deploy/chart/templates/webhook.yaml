@@ -23,4 +23,16 @@ webhooks:
         expression: request.userInfo.username != '{{ include "barbless.user" . }}'
       - name: not-being-deleted
         expression: request.operation == 'CREATE' || !has(oldObject.metadata.deletionTimestamp)
+  {{- if .Values.modules.enabled }}
+  - name: moduleconfigs.barbless.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    # Modules may provide the network that the webhook needs. The leader checks the settings again before it uses them.
+    failurePolicy: Ignore
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
+    clientConfig:
+      service: {name: barbless, namespace: {{ .Release.Namespace | quote }}, port: 443, path: /validate/v1alpha1/moduleconfigs}
+    rules:
+      - {apiGroups: [deckhouse.io], apiVersions: [v1alpha1], resources: [moduleconfigs], operations: [CREATE, UPDATE], scope: Cluster}
+  {{- end }}
 {{- end }}
