@@ -104,6 +104,8 @@ pub(crate) const HISTORY_WAIT: Duration = Duration::from_secs(5);
 pub(crate) const WATCH_ANSWER_WAIT: Duration = Duration::from_secs(30);
 /// How long a shared watch waits for others to join before it lists: the bindings of a package start within it.
 pub(crate) const SHARED_WATCH_GATHER: Duration = Duration::from_millis(5);
+/// Applications that share the watch of their objects.
+pub(crate) const SHARED_WATCH_GROUP: usize = 16;
 /// Objects that one who shares a watch may be behind before the others wait for them.
 pub(crate) const SHARED_WATCH_BACKLOG: usize = 256;
 /// How long the others wait in all for one that does not keep up. A filter takes microseconds; one that takes seconds an

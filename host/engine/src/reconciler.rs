@@ -36,6 +36,7 @@ mod filter_retries;
 mod generated;
 pub mod health;
 mod hooks;
+mod inbox;
 pub mod inspect;
 pub mod instance;
 pub mod jq;
@@ -81,7 +82,7 @@ const SLEEP_MAX: Duration = Duration::from_secs(30);
 pub struct Handle {
     /// Weak: a handle does not keep the package and the snapshots of a loop that has ended.
     context: std::sync::Weak<Context>,
-    events: mpsc::Sender<Event>,
+    events: inbox::EventSender,
     state: State,
     objects: Arc<AtomicUsize>,
     stop: CancellationToken,
@@ -177,7 +178,7 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
     if let Some(uid) = instance.uid.as_deref().filter(|_| !instance.id.is_module()) {
         Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);
     }
-    let (events, inbox) = mpsc::channel(EVENTS);
+    let (events, inbox) = inbox::channel(EVENTS);
     let (shown, state) = State::new(App::with_intervals(instance.id.clone(), instance.intervals));
     let (status, statuses) = watch::channel(None);
     let objects = Arc::new(AtomicUsize::new(0));
@@ -212,7 +213,7 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
 
 /// Removes the webhooks and the release of a module whose package is gone. No hook of any kind runs.
 pub async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
-    let (events, _) = mpsc::channel(1);
+    let (events, _) = inbox::channel(1);
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
     // Even while the removal waits: nothing answers them any more.
     webhooks::unregister(&context).await?;
@@ -227,7 +228,7 @@ pub async fn purge_module(services: Arc<Services>, instance: Instance) -> Result
 pub struct Context {
     services: Arc<Services>,
     instance: Instance,
-    events: mpsc::Sender<Event>,
+    events: inbox::EventSender,
     objects: Arc<AtomicUsize>,
 }
 
@@ -242,7 +243,7 @@ impl Context {
 struct Driver {
     context: Arc<Context>,
     state: Changes,
-    inbox: mpsc::Receiver<Event>,
+    inbox: mpsc::Receiver<Box<Event>>,
     status: watch::Sender<Option<Status>>,
     flying: BTreeMap<Ticket, Stop>,
     stop: CancellationToken,
@@ -303,7 +304,7 @@ impl Driver {
                     Event::Tick
                 }
                 event = self.inbox.recv() => match event {
-                    Some(event) => event,
+                    Some(event) => *event,
                     None => break,
                 },
                 () = self.stop.cancelled() => break,

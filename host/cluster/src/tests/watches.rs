@@ -286,3 +286,40 @@ async fn a_member_that_joins_while_another_leaves_gets_its_list() {
         assert_eq!(list(&mut Box::pin(cluster.observe(spec.clone()))).await, "a");
     }
 }
+
+#[tokio::test]
+async fn applications_share_the_watch_of_their_objects_and_see_only_their_own() {
+    let (_api, cluster) = start(false).await;
+    let put = async |name: &str, instance: &str| {
+        let metadata = json!({"name": name, "labels": {barbless_domain::grant::INSTANCE_LABEL: instance}});
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        cluster.apply_object("test", "default", &object).await.unwrap();
+    };
+    let gvk = gvk("v1", "ConfigMap");
+    let mut streams = Vec::new();
+    // Each joins a watch that is running already.
+    for index in 0..17 {
+        let name = format!("app{index}");
+        put(&name, &name).await;
+        let mut stream = cluster.observe_instance(gvk.clone(), Some("default".to_owned()), name.clone()).boxed();
+        let mut listed = Vec::new();
+        while let Some(seen) = stream.next().await.filter(|it| *it != Observation::ListEnds) {
+            listed.extend(if let Observation::Listed(object) = seen {
+                Some(object["metadata"]["name"].clone())
+            } else {
+                None
+            });
+        }
+        assert_eq!(listed, [name]);
+        streams.push(stream);
+        assert_eq!(cluster.shared_watches(), 1 + index / 16);
+    }
+    put("app0", "app1").await;
+    let mut changes = Vec::new();
+    for stream in &mut streams[..2] {
+        let is_change =
+            |it: &Observation| std::future::ready(matches!(it, Observation::Applied(_) | Observation::Deleted(_)));
+        changes.push(stream.filter(is_change).next().await.unwrap());
+    }
+    assert!(matches!(changes[..], [Observation::Deleted(_), Observation::Applied(_)]), "{changes:?}");
+}

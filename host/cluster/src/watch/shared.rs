@@ -3,27 +3,40 @@
 //! A hub owns the watch and hands everything on. Whoever joins late makes it list anew, once for all who join meanwhile;
 //! the others see a list in which nothing has changed. So nobody has to keep whole objects for those who may come.
 //!
+//! The applications of a namespace also share, in small groups, the watches of their own objects. Each watch costs a
+//! connection, and a small group keeps a list short.
+//!
 //! Whoever takes too long to take what is handed on is let go, so that they delay nobody else; their stream goes on
 //! with a watch of its own, at their own speed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::hook::{LabelOperator, LabelRequirement, LabelSelector};
+use barbless_domain::identity::Gvk;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
+use serde_json::Value;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout};
 
 use super::{Observation, WatchSpec};
 use crate::Cluster;
-use crate::limits::{SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_PATIENCE};
+use crate::limits::{SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_GROUP, SHARED_WATCH_PATIENCE};
+use crate::request::label;
+
+/// A selection, and the number of a group of applications.
+type Key = (WatchSpec, Option<usize>);
 
 /// One who shares a watch.
 #[derive(Debug, Clone)]
 struct Member {
     events: mpsc::Sender<Observation>,
+    /// In a group, the value of its instance label.
+    instance: Option<String>,
     /// How long the others have waited for it since it last kept up.
     debt: Duration,
 }
@@ -31,11 +44,11 @@ struct Member {
 /// The watches that are shared.
 #[derive(Debug, Default)]
 pub(crate) struct Hubs {
-    hubs: Mutex<BTreeMap<WatchSpec, Hub>>,
+    hubs: Mutex<BTreeMap<Key, Hub>>,
 }
 
 impl Hubs {
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<WatchSpec, Hub>> {
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<Key, Hub>> {
         // Nothing that can panic happens under the lock.
         self.hubs.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -76,9 +89,33 @@ impl Cluster {
             labels.match_labels.sort_unstable();
             labels.match_expressions.sort_unstable();
         }
-        let cluster = self.clone();
-        let source = join(&cluster, &spec);
-        futures::stream::unfold((cluster, spec, source), |(cluster, spec, mut source)| async move {
+        self.follow(join(self, &spec, None), spec)
+    }
+
+    /// Watches the objects of a kind that have this value of the instance label. Objects of other applications may be
+    /// reported as deleted. The stream has no end.
+    pub fn observe_instance(
+        &self,
+        gvk: Gvk,
+        namespace: Option<String>,
+        instance: String,
+    ) -> impl Stream<Item = Observation> + Send + 'static + use<> {
+        let spec = WatchSpec::all(gvk, namespace);
+        let (source, alone) = (join(self, &spec, Some(instance.clone())), of_instances(&spec, [&instance]));
+        self.follow(source, alone).filter_map(move |seen| {
+            let is_foreign = |object: &Value| label(object, INSTANCE_LABEL) != Some(&instance);
+            std::future::ready(match seen {
+                Observation::Listed(object) if is_foreign(&object) => None,
+                // It may have been relabelled.
+                Observation::Applied(object) if is_foreign(&object) => Some(Observation::Deleted(object)),
+                seen => Some(seen),
+            })
+        })
+    }
+
+    /// `spec` is for a watch of its own, should it need one.
+    fn follow(&self, source: Source, spec: WatchSpec) -> impl Stream<Item = Observation> + Send + 'static + use<> {
+        futures::stream::unfold((self.clone(), spec, source), |(cluster, spec, mut source)| async move {
             loop {
                 let next = match &mut source {
                     Source::Shared { events, .. } => events.recv().await,
@@ -100,33 +137,51 @@ impl Cluster {
     }
 }
 
-fn join(cluster: &Cluster, spec: &WatchSpec) -> Source {
+fn of_instances<'a>(spec: &WatchSpec, instances: impl IntoIterator<Item = &'a String>) -> WatchSpec {
+    let values = instances.into_iter().cloned().collect();
+    let requirement = LabelRequirement { key: INSTANCE_LABEL.to_owned(), operator: LabelOperator::In, values };
+    WatchSpec {
+        labels: Some(LabelSelector { match_labels: Vec::new(), match_expressions: vec![requirement] }),
+        ..spec.clone()
+    }
+}
+
+fn join(cluster: &Cluster, spec: &WatchSpec, instance: Option<String>) -> Source {
     let (sender, events) = mpsc::channel(SHARED_WATCH_BACKLOG);
-    let member = Member { events: sender, debt: Duration::ZERO };
+    let mut key = (spec.clone(), instance.as_ref().map(|_| 0));
+    let member = Member { events: sender, instance, debt: Duration::ZERO };
     let mut hubs = cluster.inner.hubs.locked();
-    let known = hubs.get(spec).filter(|hub| hub.joins.send(member.clone()).is_ok()).cloned();
+    // The map, the hub's task and each member have a reference.
+    while key.1.is_some() && hubs.get(&key).is_some_and(|hub| Arc::strong_count(&hub.leaves) >= SHARED_WATCH_GROUP + 2)
+    {
+        key.1 = key.1.map(|group| group + 1);
+    }
+    let known = hubs.get(&key).filter(|hub| hub.joins.send(member.clone()).is_ok()).cloned();
     let hub = known.unwrap_or_else(|| {
         let (joins, joined) = mpsc::unbounded_channel();
         let hub = Hub { joins, leaves: Arc::new(Notify::new()) };
         // It cannot fail: the receiver is in scope.
         let _ = hub.joins.send(member);
-        hubs.insert(spec.clone(), hub.clone());
-        tokio::spawn(run(cluster.clone(), spec.clone(), joined, Arc::clone(&hub.leaves)));
+        hubs.insert(key.clone(), hub.clone());
+        tokio::spawn(run(cluster.clone(), key, joined, Arc::clone(&hub.leaves)));
         hub
     });
     Source::Shared { events, _leave: Leave(hub.leaves) }
 }
 
 /// Watches for as long as there is a member.
-async fn run(cluster: Cluster, spec: WatchSpec, mut joins: mpsc::UnboundedReceiver<Member>, leaves: Arc<Notify>) {
+async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Member>, leaves: Arc<Notify>) {
     let mut members: Vec<Member> = Vec::new();
     // Those who have seen no beginning of a list yet.
     let mut late: Vec<Member> = Vec::new();
     loop {
         // Those who start together share the first list.
         tokio::time::sleep(SHARED_WATCH_GATHER).await;
-        let mut events = cluster.observe_alone(spec.clone()).boxed();
-        let mut listing = true;
+        late.extend(std::iter::from_fn(|| joins.try_recv().ok()));
+        let instances = BTreeSet::from_iter(members.iter().chain(&late).filter_map(|it| it.instance.clone()));
+        let spec = if key.1.is_some() { of_instances(&key.0, &instances) } else { key.0.clone() };
+        let mut events = cluster.observe_alone(spec).boxed();
+        let mut listing = key.1.is_none() || !instances.is_empty();
         // Who is late waits for the list that is under way, and then for the next one.
         while listing || late.is_empty() {
             while let Ok(member) = joins.try_recv() {
@@ -134,7 +189,7 @@ async fn run(cluster: Cluster, spec: WatchSpec, mut joins: mpsc::UnboundedReceiv
             }
             members.retain(|member| !member.events.is_closed());
             late.retain(|member| !member.events.is_closed());
-            if members.is_empty() && late.is_empty() && ended(&cluster, &spec, &mut joins, &mut late) {
+            if members.is_empty() && late.is_empty() && ended(&cluster, &key, &mut joins, &mut late) {
                 return;
             }
             // A member that joined just now needs a new list, and no event may come to wake the hub.
@@ -157,7 +212,7 @@ async fn run(cluster: Cluster, spec: WatchSpec, mut joins: mpsc::UnboundedReceiv
             match &seen {
                 Observation::ListBegins => {
                     listing = true;
-                    members.append(&mut late);
+                    members.extend(late.extract_if(.., |it| it.instance.iter().all(|it| instances.contains(it))));
                 }
                 Observation::ListEnds => listing = false,
                 Observation::Failed { .. } => hand_on(&mut late, &seen).await,
@@ -169,12 +224,7 @@ async fn run(cluster: Cluster, spec: WatchSpec, mut joins: mpsc::UnboundedReceiv
 }
 
 /// Whether the last member is gone and nobody has joined. Whoever comes later starts another hub.
-fn ended(
-    cluster: &Cluster,
-    spec: &WatchSpec,
-    joins: &mut mpsc::UnboundedReceiver<Member>,
-    late: &mut Vec<Member>,
-) -> bool {
+fn ended(cluster: &Cluster, key: &Key, joins: &mut mpsc::UnboundedReceiver<Member>, late: &mut Vec<Member>) -> bool {
     let mut hubs = cluster.inner.hubs.locked();
     match joins.try_recv() {
         Ok(member) => {
@@ -182,7 +232,7 @@ fn ended(
             false
         }
         Err(_) => {
-            hubs.remove(spec);
+            hubs.remove(key);
             true
         }
     }

@@ -86,8 +86,13 @@ async fn run(
     let judge = Judge { context: &context, components: &components, detects_drift };
     let (specs, mut selections) = judge.select(objects).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
-        let cluster = context.services.cluster.clone();
-        observe::relisting(move || cluster.observe_alone(spec.clone()).boxed()).map(move |seen| (index, seen)).boxed()
+        let (cluster, instance) = (context.services.cluster.clone(), context.instance.id.label());
+        // Each list means a drift check, and a shared watch lists whenever a neighbour joins.
+        let begin = move || match detects_drift {
+            true => cluster.observe_alone(spec.clone()).boxed(),
+            false => cluster.observe_instance(spec.gvk.clone(), spec.namespace.clone(), instance.clone()).boxed(),
+        };
+        observe::relisting(begin).map(move |seen| (index, seen)).boxed()
     }));
     let mut told: Option<(Arc<ApplicationHealth>, Instant)> = None;
     let mut recheck_at = None;

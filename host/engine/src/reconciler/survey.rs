@@ -9,7 +9,6 @@ use barbless_domain::grant::{Permission, Verb};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::webhook::WebhookKind;
 use serde_json::Value;
-use tokio::sync::mpsc;
 
 use super::{Context, Instance, Services, cluster_failure, crds, dry_run, package, permissions, release};
 use crate::progress::Notice;
@@ -23,7 +22,7 @@ pub async fn survey(
     version: &str,
     settings: Value,
 ) -> (Vec<Permission>, Result<(), Failure>) {
-    let (events, _inbox) = mpsc::channel(1);
+    let (events, _inbox) = super::inbox::channel(1);
     instance.data().wanted = settings.clone();
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
     let result = Box::pin(exercise(&context, version, settings)).await;

@@ -17,7 +17,6 @@ use barbless_domain::snapshot::Projected;
 use barbless_domain::values::{Patches, Values};
 use barbless_sandbox::{Recorded, Responder};
 use serde_json::Value;
-use tokio::sync::mpsc;
 
 use super::external::Granted;
 use super::instance::LoadedPackage;
@@ -49,7 +48,7 @@ impl HookTestRunner {
     /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
     pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
         // Nothing is watched, so nothing is ever sent.
-        let (events, _inbox) = mpsc::channel(1);
+        let (events, _inbox) = super::inbox::channel(1);
         let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
         package::deploy(&context, version).await?;
         package::load(&context, version).await?;
