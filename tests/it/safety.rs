@@ -13,7 +13,7 @@ mod local_failures;
 mod local_files;
 mod mistakes;
 mod namespaces;
-mod permission_approval;
+pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
 mod records;

@@ -31,11 +31,12 @@ async fn awaits(stage: &Stage, version: &str) -> Value {
 }
 
 /// Creates the ApplicationApproval as a GitOps tool would. Returns its path.
-async fn approve(stage: &Stage, web: &Value) -> String {
+pub(crate) async fn approve(stage: &Stage, web: &Value) -> String {
     let (namespace, pending) = (stage.api.namespace(), &web["status"]["pendingApproval"]);
     let name = format!("{namespace}-{}", pending["id"].as_str().unwrap());
     let spec = json!({
-        "packageRepositoryName": "local", "packageName": "shop", "namespaces": [namespace], "permissions": pending["permissions"],
+        "packageRepositoryName": "local", "packageName": web["spec"]["packageName"], "namespaces": [namespace],
+        "permissions": pending["permissions"].as_array().cloned().unwrap_or_default(),
     });
     let object = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "ApplicationApproval", "metadata": {"name": name}, "spec": spec});
     stage.request("POST", APPROVALS, &object).await.unwrap();
@@ -83,8 +84,13 @@ async fn a_wider_version_waits_while_the_installed_one_runs_also_after_a_restart
     stage.request("DELETE", &approval, &json!({})).await.unwrap();
     awaits(&stage, "2.0.0").await;
     assert_eq!(stage.config_map("web-config").await["data"]["version"], "2.0.0", "a revocation deletes nothing");
-    stage.delete("web").await;
+    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
+    let web = stage.until("web", "waiting", |it| it["status"].to_string().contains("skip-delete-hooks")).await;
     assert_eq!(stage.marks("web").await[2..], [0, 0], "an unapproved package runs no hook");
+    assert!(stage.config_map("web-config").await.is_object());
+    approve(&stage, &web).await;
+    stage.until("web", "gone", Value::is_null).await;
+    assert_eq!(stage.marks("web").await[2..], [1, 1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -106,6 +106,9 @@ impl Handle {
         else {
             return Err(nothing());
         };
+        if desired.deleting {
+            return Err(Failure::new("Deleting", "it is being deleted; an approval lets its delete hooks run"));
+        }
         if app.status().summary.state != AWAITING_APPROVAL {
             return Err(nothing());
         }

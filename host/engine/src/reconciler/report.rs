@@ -39,10 +39,10 @@ pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::R
             if let Some(step) = *step {
                 shown.deletion_step = Some(step.as_str().to_owned());
             }
-            match context.services.cluster.write_status(&context.instance.id, shown, Timestamp::now()).await {
+            match Box::pin(context.services.cluster.write_status(&context.instance.id, shown, Timestamp::now())).await {
                 Ok(_) => {
                     drop(step);
-                    announce(&context, &status, &mut announced).await;
+                    Box::pin(announce(&context, &status, &mut announced)).await;
                     pause = PAUSE.0;
                     written = Some((status, tokio::time::Instant::now()));
                     break;
@@ -95,7 +95,8 @@ fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationSta
         StatusCondition { kind: VERIFIED.to_owned(), status: status.to_owned(), reason, message }
     }));
     let mut shown = barbless_cluster::ApplicationStatus::from(&status);
-    if status.summary.state == AWAITING_APPROVAL {
+    // A deletion waits for it too.
+    if status.summary.state == AWAITING_APPROVAL || status.summary.message.starts_with(AWAITING_APPROVAL) {
         shown.pending_approval.clone_from(&context.instance.data().pending_approval);
     }
     if let Some((settings, endpoints)) =
