@@ -25,6 +25,8 @@ config:
   # enforcement: enforce
   # Limits the packages that namespaces may install, such as [{namespaces: [team-*], packages: [miniflux]}].
   # allowedPackages: []
+  # Modules from PackageRepositories, such as [{name: dns, repository: main, version: 1.2.0}]. Needs `modules.enabled`.
+  # modules: []
   # Limits of hooks and their compiler, such as {memory: 128Mi, cpuTime: 30s} (docs/reference/limits.md).
   limits: {}
   # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval
@@ -36,6 +38,7 @@ config:
 modules:
   enabled: false
   # The directory with modules/ and global-hooks/, read at startup. Modules that are missing from it are uninstalled.
+  # Empty if all modules come from `config.modules`.
   path: /modules
   # A volume source to mount at `path`, such as {image: {reference: …}}. Leave empty if the operator's image contains
   # the directory.

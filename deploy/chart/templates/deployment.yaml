@@ -84,7 +84,7 @@ spec:
             - --watch-namespace={{ . }}
             {{- end }}
             {{- if .Values.modules.enabled }}
-            - {{ print "--modules=" .Values.modules.path | quote }}
+            - {{ with .Values.modules.path }}{{ print "--modules=" . | quote }}{{ else }}--enable-modules{{ end }}
             - --modules-namespace={{ include "barbless.modulesNamespace" . }}
             - {{ print "--bundle=" .Values.modules.bundle | quote }}
             {{- with .Values.modules.edition }}

@@ -6,11 +6,13 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::catalogue::LOCAL;
 use crate::external::http::{HostPattern, HttpGrant, Network};
 use crate::grant::policy::{Enforcement, PodSecurity, Policy};
 use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
-use crate::identity::dns_label;
+use crate::identity::{ApplicationId, dns_label};
 use crate::limits::LimitOverrides;
+use crate::module::origin::{Entry, Origin};
 use crate::package::Problem;
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader, nearest};
@@ -33,6 +35,7 @@ pub struct Configuration {
     pub unattended_deletion: bool,
     enforcement: Enforcement,
     allowed_packages: Vec<AllowedPackages>,
+    modules: BTreeMap<String, Origin>,
     limits: LimitOverrides,
     grants: Vec<(Rule, LimitOverrides)>,
     /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
@@ -158,6 +161,7 @@ struct File {
     limits: Option<Value>,
     enforcement: Option<Value>,
     allowed_packages: Option<Vec<Value>>,
+    modules: Option<Vec<Value>>,
 }
 
 /// A namespace that such rules select may install only what one of them lists.
@@ -281,8 +285,18 @@ impl Configuration {
             let limits = reading.limits(&format!("/grants/{index}/limits"), rule.limits.as_ref());
             grants.push((rule, limits));
         }
+        let modules = reading.modules(&file.modules.unwrap_or_default());
         if reading.problems.is_empty() {
-            Ok(Self { platform, unattended_deletion, enforcement, allowed_packages, limits, grants, removed_modules })
+            Ok(Self {
+                platform,
+                unattended_deletion,
+                enforcement,
+                allowed_packages,
+                modules,
+                limits,
+                grants,
+                removed_modules,
+            })
         } else {
             Err(reading.problems)
         }
@@ -301,6 +315,12 @@ impl Configuration {
     pub fn absent_modules(&self) -> AbsentModules {
         let listed = |disabled| AbsentModules { disabled, ..AbsentModules::all_disabled() };
         self.removed_modules.clone().map(listed).unwrap_or_default()
+    }
+
+    /// The modules that come from PackageRepositories.
+    #[must_use]
+    pub fn modules(&self) -> &BTreeMap<String, Origin> {
+        &self.modules
     }
 
     /// Whether any grant has `asApproved`.
@@ -386,6 +406,36 @@ impl Reading<'_> {
         None
     }
 
+    fn modules(&mut self, entries: &[Value]) -> BTreeMap<String, Origin> {
+        let mut modules = BTreeMap::new();
+        for (index, entry) in entries.iter().enumerate() {
+            let Some(Entry { name, repository, version, digest }) = self.part(&format!("/modules/{index}"), entry)
+            else {
+                continue;
+            };
+            let mut refuse = |key: &str, why: &str| self.refuse(&format!("/modules/{index}/{key}"), &why);
+            match ApplicationId::module("modules", &name) {
+                Err(bad) => refuse("name", &bad.to_string()),
+                Ok(id) if id.is_global() => refuse("name", "the global hooks cannot come from a repository"),
+                Ok(_) if modules.contains_key(&name) => refuse("name", "is listed twice"),
+                Ok(_) => {}
+            }
+            if repository.is_empty() || repository == LOCAL {
+                refuse("repository", "must name a PackageRepository");
+            }
+            let is_hash =
+                |hash: &str| hash.len() == 64 && hash.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+            if digest.as_ref().is_some_and(|it| !it.strip_prefix("sha256:").is_some_and(is_hash)) {
+                refuse("digest", "must be sha256: and 64 hexadecimal digits");
+            }
+            match version.strip_prefix('v').unwrap_or(&version).parse() {
+                Ok(version) => drop(modules.insert(name, Origin { repository, version, digest })),
+                Err(_) => refuse("version", "must be a version such as 1.2.3"),
+            }
+        }
+        modules
+    }
+
     fn limits(&mut self, pointer: &str, section: Option<&Value>) -> LimitOverrides {
         let section: Map<String, Value> = section.and_then(|it| self.part(pointer, it)).unwrap_or_default();
         let limits = section.iter().filter_map(|(key, value)| {
@@ -404,8 +454,8 @@ impl Reading<'_> {
             return self.problems.push(problem.hint("see docs/operating/grants.md"));
         }
         self.problems.push(problem.hint(format!(
-            "the file has `kind: {KIND}`, `platform`, `grants`, `enforcement`, `allowedPackages`, `limits` and \
-             `unattendedDeletion`: see docs/operating/operator.md"
+            "the file has `kind: {KIND}`, `platform`, `modules`, `grants`, `enforcement`, `allowedPackages`, `limits` \
+             and `unattendedDeletion`: see docs/operating/operator.md"
         )));
     }
 }

@@ -1,6 +1,7 @@
 //! Modules: the packages that make up the platform. Each is installed once, for the whole cluster.
 
 pub mod folder;
+pub mod origin;
 
 use semver::Version;
 use serde::Serialize;

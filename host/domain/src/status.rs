@@ -558,6 +558,7 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Disable(DisableAt::Uninstall) => "removing the objects".to_owned(),
         Task::Disable(DisableAt::After(_)) => hook(Stage::AfterDeleteHelm),
         Task::Disable(DisableAt::Stop | DisableAt::Idle) => "stopping the hooks".to_owned(),
+        Task::Disable(DisableAt::Purge | DisableAt::Purged) => "deleting orphan resources".to_owned(),
         Task::Run { at: RunAt::Restore(revision), .. } => format!("restoring the objects of revision {revision}"),
         Task::Rollback(RollbackAt::Pin) => "looking up the revision to roll back to".to_owned(),
         Task::Rollback(RollbackAt::Apply(revision)) => format!("rolling back to revision {revision}"),

@@ -117,6 +117,24 @@ impl Remote {
         .map(Some)
     }
 
+    /// Reads a version by its pin, or else by its tag.
+    async fn download(
+        &self,
+        id: &VersionId,
+        pin: Option<&str>,
+        disk: Option<&Disk>,
+    ) -> Result<(Bundle, String), Failure> {
+        let _turn = self.downloads.acquire().await;
+        let store = self.registry().await?;
+        let tag = if pin.is_some() { String::new() } else { self.tag_of(id).await? };
+        let root = pin.map_or(Part::Tag(&tag), Part::Manifest);
+        let scope = format!("{} {}", id.repository(), store.access.address());
+        match disk {
+            Some(disk) => self.read(&Cached { disk, scope, store }, id.package(), root).await,
+            None => self.read(store, id.package(), root).await,
+        }
+    }
+
     /// Reads a bundle, and verifies it before it is unpacked. Also returns the digest of `root`.
     async fn read(&self, store: &impl Store, package: &str, root: Part<'_>) -> Result<(Bundle, String), Failure> {
         let (image, root) = Image::read(store, package, root).await?;
@@ -194,15 +212,29 @@ impl Catalogue {
             .await
     }
 
+    /// The files of a module, and the digest of their image. Modules are not in the catalog, so the caller keeps the pin.
+    pub(crate) async fn fetch_module(
+        &self,
+        id: &VersionId,
+        pin: Option<&str>,
+    ) -> Result<(PackageSource, String), Failure> {
+        let remote = self.remote_of(id).await?;
+        let ((source, _), digest) = remote.download(id, pin, self.0.disk.as_ref()).boxed().await?;
+        Ok((source, digest))
+    }
+
+    async fn remote_of(&self, id: &VersionId) -> Result<Arc<Remote>, Failure> {
+        let object = self.0.cluster.catalogue_object(Kind::Repository, id.repository()).await;
+        let object = object.map_err(|error| api_failure(&error))?.ok_or_else(|| {
+            Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
+                .hint("`kubectl get packagerepositories` lists the valid names")
+        })?;
+        Ok(self.remote(self.with_credentials(Repository::of(&object)).await))
+    }
+
     async fn download(&self, id: VersionId, required: &mut Option<Verification>) -> Result<Bundle, Failure> {
         let Inner { cluster, disk, memory, .. } = &*self.0;
-        let object =
-            cluster.catalogue_object(Kind::Repository, id.repository()).await.map_err(|error| api_failure(&error))?;
-        let object = object.ok_or_else(|| {
-            Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
-                .hint("`kubectl get packagerepositories` lists the valid values of spec.packageRepositoryName")
-        })?;
-        let remote = self.remote(self.with_credentials(Repository::of(&object)).await);
+        let remote = self.remote_of(&id).await?;
         let address = remote.repository.access.clone()?.address();
         let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
         let pin = published.and_then(|it| Some(Published::of(&it)?.pin(&address)?.to_owned()));
@@ -211,15 +243,7 @@ impl Catalogue {
         let wanted = Wanted { id: id.clone(), origin, digest: pin.clone(), verification: required.clone() };
         let disk = disk.clone();
         let fetch = async move {
-            let _turn = remote.downloads.acquire().await;
-            let store = remote.registry().await?;
-            let tag = if pin.is_some() { String::new() } else { remote.tag_of(&id).await? };
-            let root = pin.as_deref().map_or(Part::Tag(&tag), Part::Manifest);
-            let scope = format!("{} {address}", id.repository());
-            let ((source, signer), digest) = match &disk {
-                Some(disk) => remote.read(&Cached { disk, scope, store }, id.package(), root).await?,
-                None => remote.read(store, id.package(), root).await?,
-            };
+            let ((source, signer), digest) = remote.download(&id, pin.as_deref(), disk.as_ref()).await?;
             Ok(((confirmed(id, source).await?, signer), digest))
         };
         memory.get(wanted, Box::pin(fetch)).await

@@ -1,17 +1,20 @@
 //! What the arguments of the operator mean.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless_domain::converge::Policy;
 use barbless_domain::election::Timing;
+use barbless_domain::module::folder::{Files, Folder};
+use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Backoff;
+use barbless_engine::bundle::platform;
 use barbless_engine::health::Assessor;
-use barbless_engine::report::Report;
+use barbless_engine::report::{Report, failure_of};
 
-use crate::modules::Modules;
+use crate::modules::{Directory, Modules};
 use crate::server;
 
 mod args;
@@ -72,7 +75,7 @@ impl Config {
         let process = format!("{process:016x}");
         let namespace = args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned());
         Ok(Self {
-            modules: args.modules.as_deref().map(|dir| modules(dir, args, &namespace)).transpose()?,
+            modules: (args.modules.is_some() || args.enable_modules).then(|| modules(args, &namespace)).transpose()?,
             namespace,
             identity: args.identity.clone().unwrap_or_else(|| format!("barbless-{process}")),
             process,
@@ -96,18 +99,19 @@ impl Config {
     }
 }
 
-fn modules(dir: &Path, args: &Operator, own_namespace: &str) -> Result<Arc<Modules>, Report> {
+fn modules(args: &Operator, own_namespace: &str) -> Result<Arc<Modules>, Report> {
     let namespace = args.modules_namespace.clone().unwrap_or_else(|| format!("{own_namespace}-modules"));
     if namespace == own_namespace {
         return Err(Report::new("BadModulesNamespace", "a Pod of a module could run as the operator there")
             .at(format!("--modules-namespace {namespace}"))
             .hint("give modules a namespace of their own"));
     }
-    let folder = barbless_engine::bundle::platform::read(dir, &args.bundle, args.edition.as_deref())?;
+    let (bundle, edition) = (args.bundle.clone(), args.edition.clone());
+    let (folder, switches) = match &args.modules {
+        Some(dir) => (platform::read(dir, &bundle, edition.as_deref())?, platform::read_switches(dir)?),
+        None => (Folder::load(Files::default(), &bundle, None).map_err(|it| failure_of(&it))?, PackageSource::new()),
+    };
     let backoff = Backoff { first: args.module_retry_first, cap: args.module_retry_max };
-    let doubts =
-        folder.doubtful_defaults(args.edition.as_deref(), &barbless_engine::bundle::platform::read_switches(dir)?);
-    let mut modules = Modules::new(dir, folder, &namespace, Policy { backoff, ..Policy::default() })?;
-    modules.doubtful_defaults = doubts;
-    Ok(Arc::new(modules))
+    let (dir, policy) = (args.modules.clone().unwrap_or_default(), Policy { backoff, ..Policy::default() });
+    Modules::of(&dir, Directory { folder, switches, bundle, edition }, &namespace, policy).map(Arc::new)
 }

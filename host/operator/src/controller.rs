@@ -25,7 +25,7 @@ use crate::config::Config;
 use crate::fleet::Fleet;
 use crate::shared::LEASE;
 use crate::shared::Shared;
-use crate::{admission, server};
+use crate::{admission, module_controller, server};
 use election::Election;
 
 pub(crate) mod applications;
@@ -139,6 +139,7 @@ impl Operator {
         tasks.spawn(applications::watch_applications(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_file(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_version(Arc::clone(&shared)));
+        tasks.spawn(module_controller::follow_repositories(Arc::clone(&shared)));
         let https = https.map(|server| server.spawn(secure_routes(&shared)));
         Ok(Self { https, shared, _probes: probes, tasks })
     }

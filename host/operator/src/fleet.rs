@@ -182,7 +182,7 @@ impl Fleet {
         }
     }
 
-    fn platform(&self) -> Platform {
+    pub(crate) fn platform(&self) -> Platform {
         self.provided.borrow().0.onto(&self.configuration.borrow().platform)
     }
 

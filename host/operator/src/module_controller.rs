@@ -6,9 +6,10 @@ use std::sync::Arc;
 use barbless_cluster::crd::ModuleSpec;
 use barbless_cluster::{Error, SeenModule};
 use barbless_domain::configuration::Configuration;
-use barbless_domain::converge::{Found, Input, ModuleId, Output, Scheduler};
+use barbless_domain::converge::{DesiredState, Found, Input, ModuleId, Output, Scheduler};
 use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::module::Module;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::release::ReleaseStatus;
@@ -16,37 +17,43 @@ use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::instance::Grants;
 use barbless_engine::reconciler::{self, Handle, Instance, LoopClock, Services, cluster_failure};
-use futures::future::{BoxFuture, join_all, try_join_all};
+use futures::future::{BoxFuture, FutureExt as _, join_all, try_join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::modules::{Modules, Running};
+use crate::modules::{ModuleSet, Modules, Running};
 use crate::shared::Shared;
 use purge::purge;
 
 mod configs;
 mod objects;
 mod purge;
+mod repositories;
 
 pub(crate) use configs::check_config;
 pub(crate) use objects::stand_by;
+pub(crate) use repositories::follow_repositories;
 
 /// Runs the modules until it is told to stop; ends when they have. A module whose grant changes gets a new loop, so
 /// that no watch and no hook goes on with the old grant.
 pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &CancellationToken) {
     let mut failures = 0;
-    while let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules))).await {
+    while let Some(set) = stop.run_until_cancelled(modules.resolved()).await {
+        let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules, &set))).await else { return };
         match found {
             Ok((seen, present)) => {
-                let (mut conductor, inbox) = Conductor::start(shared, modules, &seen, &present);
+                let (mut conductor, inbox) = Conductor::start(shared, modules, &set, &seen, &present);
                 let why = stop.run_until_cancelled(Box::pin(conductor.run(&seen, inbox))).await;
                 conductor.loops.values().for_each(Handle::drain);
                 join_all(conductor.loops.values().map(Handle::ended)).await;
                 let Some(why) = why else { return };
                 tracing::info!(why, "restarting the modules");
                 failures = 0;
+                if !Arc::ptr_eq(&set, &modules.set()) {
+                    continue;
+                }
             }
             Err(error) => tracing::warn!(error = error.chain(), "the modules cannot start yet"),
         }
@@ -56,18 +63,24 @@ pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &Cancellation
 }
 
 /// Writes the Modules. Gives them, and those of which something is in the cluster.
-async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<ModuleId, SeenModule>, Found), Error> {
+async fn take_stock(
+    shared: &Shared,
+    modules: &Modules,
+    set: &ModuleSet,
+) -> Result<(BTreeMap<ModuleId, SeenModule>, Found), Error> {
     let cluster = &shared.services.cluster;
     shared.registrar.resume().await?;
     cluster.ensure_namespace(&modules.namespace).await?;
     let mut writes = Vec::new();
-    for (module, (id, package)) in &modules.packages {
-        let (weight, critical) = modules.graph.get(*module).map_or((0, true), |it| (it.weight.into(), it.critical));
+    for (module, (id, package)) in &set.packages {
+        let (weight, critical) = set.graph.get(*module).map_or((0, true), |it| (it.weight.into(), it.critical));
         let spec = ModuleSpec {
             version: package.manifest.version.to_string(),
             namespace: modules.namespace.clone(),
             weight,
             critical,
+            repository: set.origins.get(id.name()).map(|it| it.repository.clone()),
+            digest: set.origins.get(id.name()).and_then(|it| it.digest.clone()),
         };
         writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
     }
@@ -76,7 +89,10 @@ async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<Modu
         Failure::new("ModuleRemoved", "the platform no longer has this module: its hooks and webhooks do not run")
             .hint("it is purged when a converge has finished; see barbless queue list");
     for module in cluster.modules().await? {
-        if module.namespace == modules.namespace && modules.graph.id(&module.name).is_none() {
+        if module.namespace == modules.namespace
+            && set.graph.id(&module.name).is_none()
+            && !set.unavailable.contains(&module.name)
+        {
             cluster.refuse_module(&module, &removed).await?;
         }
     }
@@ -91,7 +107,7 @@ async fn take_stock(shared: &Shared, modules: &Modules) -> Result<(BTreeMap<Modu
             desired.recorded.provides().map(str::to_owned)
         } else if releases.contains(name) {
             // Its Module may have been deleted, and its status with it.
-            let history = cluster.release_history(&modules.packages[module].0).await?;
+            let history = cluster.release_history(&set.packages[module].0).await?;
             history.into_iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1)
         } else {
             continue;
@@ -113,6 +129,7 @@ impl Bundles for Bundle {
 struct Conductor<'a> {
     shared: &'a Shared,
     modules: &'a Modules,
+    set: &'a ModuleSet,
     /// What new loops start with.
     configuration: Configuration,
     /// The loops that were told to end because their grant changed.
@@ -133,15 +150,16 @@ impl<'a> Conductor<'a> {
     fn start(
         shared: &'a Shared,
         modules: &'a Modules,
+        set: &'a ModuleSet,
         seen: &BTreeMap<ModuleId, SeenModule>,
         present: &Found,
     ) -> (Self, mpsc::UnboundedReceiver<Input>) {
         let configuration = shared.fleet.configuration().borrow().clone();
         let mut scheduler =
-            Scheduler::new(Arc::clone(&modules.graph), modules.policy, configuration.platform.clone(), present);
+            Scheduler::new(Arc::clone(&set.graph), modules.policy, configuration.platform.clone(), present);
         scheduler.set_disabled_external_modules(configuration.absent_modules().disabled);
-        for (name, why) in &modules.doubtful_defaults {
-            if let Some(id) = modules.graph.id(name) {
+        for (name, why) in &set.doubtful_defaults {
+            if let Some(id) = set.graph.id(name) {
                 scheduler.distrust_default(id, why.clone());
             }
         }
@@ -150,6 +168,7 @@ impl<'a> Conductor<'a> {
         let mut conductor = Self {
             shared,
             modules,
+            set,
             configuration,
             restarting: BTreeSet::new(),
             desired: BTreeMap::new(),
@@ -162,12 +181,12 @@ impl<'a> Conductor<'a> {
         for (&module, seen) in seen {
             conductor.start_loop(module, seen);
         }
-        *modules.running() = Some(Running { scheduler, loops: conductor.loops.clone() });
+        *modules.running() = Some(Running { graph: Arc::clone(&set.graph), scheduler, loops: conductor.loops.clone() });
         (conductor, inbox)
     }
 
     fn start_loop(&mut self, module: ModuleId, seen: &SeenModule) {
-        let (id, package) = &self.modules.packages[&module];
+        let (id, package) = &self.set.packages[&module];
         let (services, mut instance) = self.instance(id, Arc::clone(&package.source));
         let inputs = self.inputs.clone();
         instance.uid = Some(seen.uid.clone());
@@ -188,9 +207,28 @@ impl<'a> Conductor<'a> {
         (services, instance)
     }
 
+    /// The converge loads modules one after the other. This compiles ahead of it, on all CPUs, those that it is likely to
+    /// enable. They stay compiled until the result is dropped.
+    fn preload(&self, wishes: &[(ModuleId, DesiredState)]) -> AbortOnDropHandle<()> {
+        let enabled = BTreeMap::from_iter(wishes.iter().map(|(module, wish)| (*module, wish.enabled)));
+        let is_likely = |(id, module): &(ModuleId, &Module)| {
+            module.available && enabled.get(id).copied().flatten().unwrap_or(module.in_bundle)
+        };
+        let loads = Vec::from_iter(self.set.graph.iter().filter(is_likely).map(|(module, _)| {
+            let (id, package) = &self.set.packages[&module];
+            let ((services, _), source) = (self.instance(id, Arc::default()), PackageSource::clone(&package.source));
+            async move { services.library.open(&services.sandbox, source).await }.boxed()
+        }));
+        let at_once = std::thread::available_parallelism().map_or(1, usize::from) + 1;
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            let _loaded: Vec<_> = futures::stream::iter(loads).buffer_unordered(at_once).collect().await;
+            std::future::pending().await
+        }))
+    }
+
     /// Ends the loops whose grant changed.
     fn reconfigure(&mut self, new: Configuration) {
-        for (module, (id, _)) in &self.modules.packages {
+        for (module, (id, _)) in &self.set.packages {
             if new.trust_in_module(id.name()) != self.configuration.trust_in_module(id.name()) {
                 tracing::info!(module = id.name(), "restarting the module because its grant changed");
                 self.restarting.insert(*module);
@@ -205,10 +243,10 @@ impl<'a> Conductor<'a> {
 
     /// Waits until the loop of a module has ended, and reads the status that it left.
     fn ended(&self, module: ModuleId) -> BoxFuture<'a, (ModuleId, Recorded)> {
-        let (handle, shared, modules) = (self.loops[&module].clone(), self.shared, self.modules);
+        let (handle, shared, modules, set) = (self.loops[&module].clone(), self.shared, self.modules, self.set);
         Box::pin(async move {
             handle.ended().await;
-            let name = modules.graph.name(module);
+            let name = set.graph.name(module);
             loop {
                 match shared.cluster.modules().await {
                     Ok(all) => {
@@ -239,12 +277,17 @@ impl<'a> Conductor<'a> {
         mut inbox: mpsc::UnboundedReceiver<Input>,
     ) -> &'static str {
         let (changes, mut wishes) = mpsc::channel(1);
-        let following = Box::pin(configs::follow(self.shared, self.modules, seen, changes));
+        let (shared, modules, set, mut sets) = (self.shared, self.modules, self.set, self.modules.current.subscribe());
+        let following = Box::pin(configs::follow(shared, (modules, set), seen, changes));
+        let replaced =
+            async { sets.wait_for(|it| !it.as_deref().is_some_and(|it| std::ptr::eq(it, set))).await.is_ok() };
         let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
         let mut configuration = self.shared.fleet.configuration();
         configuration.mark_changed();
         let conducting = async {
-            let mut input = Input::Configured(wishes.recv().await?);
+            let first = wishes.recv().await?;
+            let mut preloading = Some(self.preload(&first));
+            let mut input = Input::Configured(first);
             loop {
                 if matches!(input, Input::Signal(ModuleId::GLOBAL, _))
                     && let Some(values) = self.loops[&ModuleId::GLOBAL].values()
@@ -252,6 +295,7 @@ impl<'a> Conductor<'a> {
                     self.step(Input::GlobalValues(values)).await;
                 }
                 self.step(input).await;
+                preloading.take_if(|_| self.modules.scheduler(Scheduler::is_idle) == Some(true));
                 let pause = self.clock.until(self.modules.scheduler(Scheduler::wake).flatten());
                 let is_drained = inbox.is_empty();
                 input = tokio::select! {
@@ -278,6 +322,8 @@ impl<'a> Conductor<'a> {
         tokio::select! {
             Some(why) = conducting => why,
             () = following => "a Module was deleted",
+            true = replaced => "a module of a repository has changed",
+            never = Box::pin(repositories::report_unavailable(shared, modules, set)) => match never {},
         }
     }
 
@@ -296,7 +342,8 @@ impl<'a> Conductor<'a> {
                 Output::Tell(module, _) if self.restarting.contains(&module) => {}
                 Output::Tell(module, event) => self.loops[&module].send(*event).await,
                 Output::Discover(ticket) => {
-                    let discovery = discover(Arc::clone(&self.shared.services), self.modules.namespace.clone());
+                    let (namespace, spared) = (self.modules.namespace.clone(), self.set.unavailable.clone());
+                    let discovery = discover(Arc::clone(&self.shared.services), namespace, spared);
                     self.send_on_errand(
                         async move { Input::Discovered(ticket, discovery.await.map_err(cluster_failure)) },
                     );
@@ -316,7 +363,7 @@ impl<'a> Conductor<'a> {
                 }
                 Output::Pause(paused) => drop(self.modules.paused.send_replace(Some(paused))),
                 Output::Ended(queue, task, failure) => {
-                    let (task, detail) = task.describe(&self.modules.graph);
+                    let (task, detail) = task.describe(&self.set.graph);
                     self.shared.services.metrics.process().module_task(task, failure.is_none());
                     match failure {
                         None => tracing::info!(%queue, task, detail, "task done"),
@@ -345,10 +392,10 @@ impl Drop for Conductor<'_> {
     }
 }
 
-/// The names of all modules that have a release or a Module.
-async fn discover(services: Arc<Services>, namespace: String) -> Result<Vec<String>, Error> {
+/// The names of all modules that have a release or a Module, except those that are `spared`.
+async fn discover(services: Arc<Services>, namespace: String, spared: BTreeSet<String>) -> Result<Vec<String>, Error> {
     let mut names = BTreeSet::from_iter(services.cluster.module_releases(&namespace).await?);
     names
         .extend(services.cluster.modules().await?.into_iter().filter(|it| it.namespace == namespace).map(|it| it.name));
-    Ok(Vec::from_iter(names))
+    Ok(names.difference(&spared).cloned().collect())
 }

@@ -2,13 +2,15 @@
 //!
 //! Each has the same loop as an application. In the leader, `module_controller` runs the [`Scheduler`] that orders them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_domain::converge::{Graph, ModuleId, Policy, Scheduler};
+use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::Package;
+use barbless_domain::module::origin::Origin;
+use barbless_domain::package::{Package, PackageSource};
 use barbless_engine::bundle::platform::Folder;
 use barbless_engine::metrics::ModuleQueues;
 use barbless_engine::reconciler::Handle;
@@ -20,20 +22,74 @@ use tokio::sync::watch;
 pub struct Modules {
     pub(crate) namespace: String,
     pub(crate) policy: Policy,
-    pub(crate) graph: Arc<Graph>,
-    pub(crate) packages: BTreeMap<ModuleId, (ApplicationId, Arc<Package>)>,
-    /// See [`Folder::doubtful_defaults`].
-    pub(crate) doubtful_defaults: BTreeMap<String, String>,
+    pub(crate) directory: Directory,
+    /// Those of the directory alone.
+    base: Arc<ModuleSet>,
+    /// With those of repositories; nothing until they were looked for.
+    pub(crate) current: watch::Sender<Option<Arc<ModuleSet>>>,
+    /// Why a module does not have the version that the configuration lists.
+    pub(crate) problems: watch::Sender<BTreeMap<String, Failure>>,
     /// Held for one step or one look.
     pub(crate) running: Mutex<Option<Running>>,
     /// Whether applications wait; nothing until it is known what the modules provide.
     pub(crate) paused: watch::Sender<Option<bool>>,
 }
 
+/// What was read at startup.
+#[derive(Debug, Clone)]
+pub(crate) struct Directory {
+    pub(crate) folder: Folder,
+    pub(crate) switches: PackageSource,
+    pub(crate) bundle: String,
+    pub(crate) edition: Option<String>,
+}
+
+/// The modules that run together. Another set restarts all of them.
+#[derive(Debug)]
+pub(crate) struct ModuleSet {
+    pub(crate) graph: Arc<Graph>,
+    pub(crate) packages: BTreeMap<ModuleId, (ApplicationId, Arc<Package>)>,
+    /// See [`Folder::doubtful_defaults`].
+    pub(crate) doubtful_defaults: BTreeMap<String, String>,
+    /// Of the modules from repositories.
+    pub(crate) origins: BTreeMap<String, Origin>,
+    /// Modules that could not be loaded. They are neither run nor removed.
+    pub(crate) unavailable: BTreeSet<String>,
+}
+
 #[derive(Debug)]
 pub struct Running {
+    pub(crate) graph: Arc<Graph>,
     pub(crate) scheduler: Scheduler,
     pub(crate) loops: BTreeMap<ModuleId, Handle>,
+}
+
+impl ModuleSet {
+    /// `folder` is that of `directory`, with any changes.
+    pub(crate) fn new(folder: Folder, directory: &Directory, namespace: &str) -> Result<Self, Report> {
+        let doubtful_defaults = folder.doubtful_defaults(directory.edition.as_deref(), &directory.switches);
+        let (modules, packages): (Vec<_>, Vec<_>) = folder.modules.into_iter().unzip();
+        let graph = Graph::new(modules).map_err(|cycle| {
+            Report::of("DependencyCycle", &cycle).hint("remove one of these requirements from its manifest")
+        })?;
+        let mut by_id = BTreeMap::new();
+        for package in packages.into_iter().chain([folder.global]) {
+            let id = ApplicationId::module(namespace, &package.manifest.name)
+                .map_err(|bad| Report::of("BadName", &bad).hint("use another --modules-namespace"))?;
+            by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
+        }
+        let (origins, unavailable) = Default::default();
+        Ok(Self { graph: Arc::new(graph), packages: by_id, doubtful_defaults, origins, unavailable })
+    }
+
+    /// All modules in their order, and then `global`.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &ApplicationId> {
+        self.packages.values().map(|(id, _)| id)
+    }
+
+    pub(crate) fn package(&self, name: &str) -> Option<&Arc<Package>> {
+        Some(&self.packages.get(&self.graph.id(name)?)?.1)
+    }
 }
 
 impl Modules {
@@ -42,28 +98,32 @@ impl Modules {
     /// # Errors
     /// If they depend on each other in a cycle, or the name of the namespace is not valid.
     pub fn new(dir: &Path, folder: Folder, namespace: &str, policy: Policy) -> Result<Self, Report> {
-        let (modules, packages): (Vec<_>, Vec<_>) = folder.modules.into_iter().unzip();
-        let graph = Graph::new(modules).map_err(|cycle| {
-            Report::of("DependencyCycle", &cycle)
-                .at(dir.display().to_string())
-                .hint("remove one of these requirements from its manifest")
-        })?;
-        let mut by_id = BTreeMap::new();
-        for package in packages.into_iter().chain([folder.global]) {
-            let id = ApplicationId::module(namespace, &package.manifest.name)
-                .map_err(|bad| Report::of("BadName", &bad).hint("use another --modules-namespace"))?;
-            by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
-        }
-        let (doubtful_defaults, running, paused) = Default::default();
-        Ok(Self {
-            namespace: namespace.to_owned(),
-            policy,
-            graph: Arc::new(graph),
-            packages: by_id,
-            doubtful_defaults,
-            running,
-            paused,
-        })
+        // An empty file of switches casts no doubt on the defaults.
+        let switches = PackageSource::new().with("modules/values.yaml", "");
+        Self::of(dir, Directory { folder, switches, bundle: "Default".to_owned(), edition: None }, namespace, policy)
+    }
+
+    pub(crate) fn of(dir: &Path, directory: Directory, namespace: &str, policy: Policy) -> Result<Self, Report> {
+        let base = ModuleSet::new(directory.folder.clone(), &directory, namespace);
+        let base = Arc::new(base.map_err(|report| report.at(dir.display().to_string()))?);
+        let (current, problems, running, paused) = Default::default();
+        Ok(Self { namespace: namespace.to_owned(), policy, directory, base, current, problems, running, paused })
+    }
+
+    /// The modules as they are now.
+    pub(crate) fn set(&self) -> Arc<ModuleSet> {
+        Arc::clone(self.current.borrow().as_ref().unwrap_or(&self.base))
+    }
+
+    /// Waits until the modules of repositories were looked for.
+    pub(crate) async fn resolved(&self) -> Arc<ModuleSet> {
+        let _ = self.current.subscribe().wait_for(Option::is_some).await;
+        self.set()
+    }
+
+    /// Whether the platform has a module of this name, or may have it.
+    pub(crate) fn may_have(&self, name: &str) -> bool {
+        self.current.borrow().as_ref().is_none_or(|it| it.package(name).is_some() || it.unavailable.contains(name))
     }
 
     /// The namespace that all modules share.
@@ -72,15 +132,23 @@ impl Modules {
         &self.namespace
     }
 
-    /// All modules in their order, and then `global`.
+    /// The modules of the directory in their order, and then `global`.
     pub fn ids(&self) -> impl Iterator<Item = &ApplicationId> {
-        self.packages.values().map(|(id, _)| id)
+        self.base.ids()
+    }
+
+    /// The same with the modules of repositories.
+    #[must_use]
+    pub fn all_ids(&self) -> Vec<ApplicationId> {
+        self.set().ids().cloned().collect()
     }
 
     /// The loop of a module, or of `global`; only the leader has any.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<Handle> {
-        self.running().as_ref()?.loops.get(&self.graph.id(name)?).cloned()
+        let running = self.running();
+        let Running { graph, loops, .. } = running.as_ref()?;
+        loops.get(&graph.id(name)?).cloned()
     }
 
     /// What this makes of the scheduler, if it runs. It should take but a moment.

@@ -9,7 +9,8 @@ use std::path::Path;
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
-use barbless_domain::package::{Package, PackageSource};
+use barbless_domain::module::folder::Folder;
+use barbless_domain::package::{Package, PackageSource, PackageType};
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report, failure_of};
 use barbless_operator::catalog::image::{DOCUMENT_BYTES, Image, Part, digest};
@@ -155,13 +156,18 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
     for ignored in barbless_domain::deckhouse::ignored::conditions(&package) {
         tracing::warn!("{}", ignored.message);
     }
-    metadata::describe(&package, files.get(metadata::CHANGELOG))?;
-    Ok(Bundle {
-        id: VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?,
-        image,
-        files,
-        signatures: Vec::new(),
-    })
+    let mut id = VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?;
+    if package.manifest.package_type == PackageType::Application {
+        metadata::describe(&package, files.get(metadata::CHANGELOG))?;
+    } else {
+        if expected.is_none() && id.tag() == "v0.0.0" {
+            return Err(Failure::new("BadVersion", "the module has no version").hint("set `version` in its manifest"));
+        }
+        id = expected.cloned().unwrap_or(id);
+        let loaded = Folder::load_module(id.package(), id.version(), files.clone(), &PackageSource::new(), "", None);
+        loaded.map_err(|problems| failure_of(&problems))?;
+    }
+    Ok(Bundle { id, image, files, signatures: Vec::new() })
 }
 
 fn access(address: &str, login: &Login) -> Result<Access, Report> {

@@ -79,4 +79,10 @@ pub struct ModuleSpec {
     pub weight: i64,
     /// Whether the module is critical. Critical modules run before all others.
     pub critical: bool,
+    /// The PackageRepository that it comes from. Absent for a module of the directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<String>,
+    /// The digest of its image in that repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<String>,
 }

@@ -30,7 +30,7 @@ pub struct Repository {
     /// The signatures that it requires.
     pub verification: Option<Verification>,
     /// The Secret with its credentials; see [`Self::with_secret`].
-    pub secret: Option<String>,
+    pub credentials_from: Option<String>,
     /// The Helm charts that it has instead of packages, each with the range of its versions.
     charts: BTreeMap<String, Option<Constraint>>,
     interval: Duration,
@@ -171,7 +171,7 @@ impl Repository {
         });
         let charts: Result<BTreeMap<_, _>, Failure> = charts.collect();
         Self {
-            secret: registry["secretRef"]["name"].as_str().map(str::to_owned),
+            credentials_from: registry["secretRef"]["name"].as_str().map(str::to_owned),
             charts: charts.clone().unwrap_or_default(),
             meta: Meta::of(object),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
@@ -187,11 +187,11 @@ impl Repository {
         }
     }
 
-    /// Takes the credentials from the Secret that [`Self::secret`] names, as it was read.
+    /// Takes the credentials from the Secret that [`Self::credentials_from`] names, as it was read.
     #[must_use]
     pub fn with_secret(mut self, secret: Result<Option<Value>, Failure>) -> Self {
         let bad = |why: &str| {
-            let name = self.secret.as_deref().unwrap_or_default();
+            let name = self.credentials_from.as_deref().unwrap_or_default();
             Failure::new("BadCredentials", format!("spec.registry.secretRef: Secret '{name}' {why}")).hint(
                 "create it in the operator's namespace, with `kubectl create secret docker-registry` or with the keys \
                  username and password",

@@ -15,6 +15,7 @@ use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageT
 use crate::requirement::{ModuleGroup, ModuleRequirement, Requirements};
 
 mod bundles;
+mod downloaded;
 
 pub use bundles::bundle_of;
 
@@ -121,12 +122,23 @@ pub fn with_manifest(folder: &str, source: PackageSource) -> PackageSource {
     let is_unnamed = |it: &Document| {
         it.file == MODULE_MANIFEST && (it.value.is_object() || it.value.is_null()) && it.value.get("name").is_none()
     };
-    let Some(mut manifest) = manifest_document(&source).filter(is_unnamed).map(|it| it.value) else { return source };
-    let text = |file| source.text(file).and_then(Result::ok).unwrap_or_default();
-    let chart = Document::parse_lenient(CHART, &text(CHART)).map(|it| it.value).unwrap_or_default();
-    manifest["name"] = chart["name"].as_str().unwrap_or(split(folder).1).into();
+    let Some(manifest) = manifest_document(&source).filter(is_unnamed) else { return source };
+    let text = source.text(CHART).and_then(Result::ok).unwrap_or_default();
+    let chart = Document::parse_lenient(CHART, &text).map(|it| it.value).unwrap_or_default();
+    with_key(source, manifest, "name", chart["name"].as_str().unwrap_or(split(folder).1))
+}
+
+/// Adds a key to `module.yaml`.
+fn with_key(
+    source: PackageSource,
+    Document { value: mut manifest, .. }: Document,
+    key: &str,
+    value: &str,
+) -> PackageSource {
+    manifest[key] = value.into();
     // Appending keeps the line numbers in errors, but works only for a block mapping.
-    let appended = format!("{}\nname: {}\n", text(MODULE_MANIFEST), manifest["name"]);
+    let written = source.text(MODULE_MANIFEST).and_then(Result::ok).unwrap_or_default();
+    let appended = format!("{written}\n{key}: {}\n", manifest[key]);
     let is_same = Document::parse(MODULE_MANIFEST, &appended).is_ok_and(|it| it.value == manifest);
     source.with(MODULE_MANIFEST, &if is_same { appended } else { manifest.to_string() })
 }

@@ -232,7 +232,7 @@ impl App {
             DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
             DisableAt::Uninstall => Some(DeletionStep::Uninstall),
             DisableAt::After(_) => Some(DeletionStep::AfterHooks),
-            DisableAt::Stop | DisableAt::Idle => None,
+            DisableAt::Stop | DisableAt::Idle | DisableAt::Purge | DisableAt::Purged => None,
         };
         match at {
             // An earlier process came further.
@@ -253,7 +253,9 @@ impl App {
                 .unwrap_or(Act::Become(Task::Disable(DisableAt::Stop))),
             DisableAt::Stop if self.bindings => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
             DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
-            DisableAt::Idle => Act::Finish,
+            DisableAt::Idle => Act::Become(Task::Disable(DisableAt::Purge)),
+            DisableAt::Purge if self.purges_module() => Act::effect(Effect::Purge { ticket: self.ticket() }),
+            DisableAt::Purge | DisableAt::Purged => Act::Finish,
         }
     }
 

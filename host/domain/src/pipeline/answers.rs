@@ -99,6 +99,7 @@ impl App {
                 DisableAt::Uninstall => DisableAt::After(0),
                 DisableAt::After(index) => DisableAt::After(index + 1),
                 DisableAt::Stop | DisableAt::Idle => DisableAt::Stop,
+                DisableAt::Purge | DisableAt::Purged => DisableAt::Purged,
             })),
             (Task::Remove { step, at }, _) => self.remove_answered(step, at),
             // An answer that does not belong to the task; the driver is wrong. The task goes on from where it was, and

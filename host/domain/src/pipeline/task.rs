@@ -189,6 +189,10 @@ pub enum DisableAt {
     Stop,
     /// Hooks end.
     Idle,
+    /// The orphans of a module that was disabled by name are deleted.
+    Purge,
+    /// They are.
+    Purged,
 }
 
 /// How far [`Task::Rollback`] has come.

@@ -128,6 +128,11 @@ impl App {
         self.id.is_module() && self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks)
     }
 
+    /// Any other removal of a module is like a suspension, which orphans survive.
+    pub(super) fn purges_module(&self) -> bool {
+        self.id.is_module() && self.is_removal_explicit() && self.loaded.is_some() && !self.disables_without_hooks()
+    }
+
     /// Says whether a reconciliation for this cause does not begin now.
     pub(super) fn defers(&mut self, cause: Cause, out: &mut Vec<Effect>) -> bool {
         if self.id.is_global() {

@@ -611,6 +611,8 @@ pub const AREAS: &[Area] = &[
         row("KubernetesVersionUnmet", Failed, "The Kubernetes version does not satisfy the package's constraint."),
         row("ModuleNotEnabled", Failed, "A required module is not enabled.")
             .fix("Enable it; `barbless scheduler` shows the requirements."),
+        row("ModuleUnlisted", Failed, "An installed module from a repository is no longer in the operator's configuration.")
+            .fix("List it in `modules` again, or disable it to remove it."),
         row("ModuleVersionUnmet", Failed,
             "The version of a required module does not satisfy the package's constraint."),
         row("NoneOfPresent", Failed, "A module of a `noneOf` group is enabled."),

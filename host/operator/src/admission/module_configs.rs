@@ -19,10 +19,11 @@ pub(super) async fn review(webhook: &Webhook, raw: RawReview, patience: Duration
     let (mut decision, deadline, name) =
         (Decision::default(), Instant::now() + patience, raw.new.metadata.name.clone());
     let Some(modules) = webhook.shared.modules().filter(|_| !raw.has_same_spec()) else { return Ok(decision) };
+    let modules = &*modules.set();
     let (review, _held) = webhook.parse(raw, deadline).await?;
     let checked = by(deadline, "the check", check_config(&webhook.shared, modules, &name, &review.new).boxed()).await;
     let Err(mut failure) = checked else { return Ok(decision) };
-    let package = modules.graph.id(&name).and_then(|id| modules.packages.get(&id)).map(|(_, package)| &**package);
+    let package = modules.package(&name).map(|package| &**package);
     let redactor = Redactor::default();
     redactor.add_settings(&review.new["spec"]["settings"], package);
     redactor.redact_failure(&mut failure);

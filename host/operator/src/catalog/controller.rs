@@ -105,7 +105,7 @@ async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mu
     loop {
         let (mut before, mut is_incomplete) = (std::mem::take(&mut tasks), false);
         let all = repositories.all().await;
-        let named: BTreeSet<String> = all.iter().filter_map(|it| it.secret.clone()).collect();
+        let named: BTreeSet<String> = all.iter().filter_map(|it| it.credentials_from.clone()).collect();
         if named != secrets {
             (secret_changes, secrets) = (catalogue.secret_changes(&named), named);
         }

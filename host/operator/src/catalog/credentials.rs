@@ -22,7 +22,7 @@ impl Catalogue {
     }
 
     pub(super) async fn with_credentials(&self, repository: Repository) -> Repository {
-        let Some(name) = repository.secret.clone() else { return repository };
+        let Some(name) = repository.credentials_from.clone() else { return repository };
         let Some(namespace) = self.0.namespace.get().cloned() else { return repository.with_secret(Ok(None)) };
         let secret = self.0.cluster.get(&ObjectRef { gvk: secret_kind(), namespace, name }).await;
         repository.with_secret(secret.map_err(|error| api_failure(&error)))

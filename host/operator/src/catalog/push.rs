@@ -4,7 +4,7 @@ use barbless_domain::catalogue::VersionId;
 use barbless_domain::catalogue::metadata::CHANGELOG;
 use barbless_domain::event::Failure;
 use barbless_domain::package::chart::CHART;
-use barbless_domain::package::{MANIFEST, PackageSource};
+use barbless_domain::package::{MANIFEST, PackageSource, PackageType};
 
 use super::image::{Image, Part, Store as _, digest};
 use super::registry::Registry;
@@ -56,7 +56,10 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     images.extend(signatures.iter().map(|(name, image)| (package, name.as_str(), image)));
     images.extend([(package, tag.as_str(), image), (&releases, &tag, &release)]);
     images.extend(channels.iter().map(|channel| (releases.as_str(), channel.as_str(), &release)));
-    images.push(("", package, &marker));
+    // Scans are for applications, and skip a tag with a dot.
+    let is_module = files.manifest().is_ok_and(|it| it.package_type == PackageType::Module);
+    let listed = if is_module { format!("module.{package}") } else { package.to_owned() };
+    images.push(("", &listed, &marker));
     for (path, name, image) in images {
         Box::pin(registry.upload(path, name, image)).await.map_err(|failure| Failure {
             reason: "PushFailed".to_owned(),

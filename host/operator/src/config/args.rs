@@ -37,16 +37,19 @@ pub struct Operator {
     #[arg(long, env = "BARBLESS_PACKAGES", value_name = "DIR")]
     pub packages: Vec<PathBuf>,
     /// A folder with `modules/` and `global-hooks/`: the platform. Releases of modules that it no longer has are removed.
-    #[arg(long, env = "BARBLESS_MODULES", value_name = "DIR")]
+    #[arg(long, env = "BARBLESS_MODULES", value_name = "DIR", group = "has_modules")]
     pub modules: Option<PathBuf>,
+    /// Run modules without such a folder: only those that the configuration lists in `modules`.
+    #[arg(long, group = "has_modules")]
+    pub enable_modules: bool,
     /// Namespace for module releases. Default: the operator's namespace with the suffix `-modules`.
-    #[arg(long, value_name = "NAMESPACE", value_parser = namespace, requires = "modules")]
+    #[arg(long, value_name = "NAMESPACE", value_parser = namespace, requires = "has_modules")]
     pub modules_namespace: Option<String>,
     /// The bundle whose modules are enabled by default.
-    #[arg(long, default_value = "Default", value_name = "NAME", requires = "modules")]
+    #[arg(long, default_value = "Default", value_name = "NAME", requires = "has_modules")]
     pub bundle: String,
     /// The edition of the platform, as named in module manifests.
-    #[arg(long, value_name = "NAME", requires = "modules")]
+    #[arg(long, value_name = "NAME", requires = "has_modules")]
     pub edition: Option<String>,
     /// Keep bundles, compiled components and run records in this folder.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]

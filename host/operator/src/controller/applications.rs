@@ -60,6 +60,7 @@ pub(super) async fn catch_up(shared: &Shared) {
     let mut known: BTreeSet<String> =
         fleet.keys().into_iter().map(|(namespace, name)| format!("{namespace}.{name}")).collect();
     known.extend(shared.modules().into_iter().flat_map(modules::Modules::ids).map(ToString::to_string));
+    known.extend(fleet.configuration().borrow().modules().keys().cloned());
     shared.services.runs.retire_all_but(&known);
 }
 

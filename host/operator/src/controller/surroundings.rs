@@ -51,15 +51,22 @@ pub(crate) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
         })?;
     }
     if let Some(modules) = &config.modules {
-        check_modules_namespace(cluster, modules).await?;
+        check_modules_namespace(cluster, modules, &configuration).await?;
+    } else if !configuration.modules().is_empty() {
+        tracing::warn!("`modules` of the configuration has no effect without --modules or --enable-modules");
     }
     Ok(configuration)
 }
 
 /// In another namespace the modules would be installed a second time, with empty volumes and new passwords.
-async fn check_modules_namespace(cluster: &Cluster, modules: &Modules) -> Result<(), Report> {
+async fn check_modules_namespace(
+    cluster: &Cluster,
+    modules: &Modules,
+    configuration: &Configuration,
+) -> Result<(), Report> {
     let elsewhere = cluster.modules().await?.into_iter().find(|seen| {
-        let is_ours = modules.ids().any(|id| !id.is_global() && id.name() == seen.name);
+        let is_ours = modules.ids().any(|id| !id.is_global() && id.name() == seen.name)
+            || configuration.modules().contains_key(&seen.name);
         is_ours && seen.desired.recorded.has_begun() && seen.namespace != modules.namespace()
     });
     let Some(SeenModule { name, namespace, .. }) = elsewhere else { return Ok(()) };

@@ -89,7 +89,7 @@ async fn answer(shared: &Shared, route: &Route, body: Bytes) -> Result<(&'static
         None if route.kind == WebhookKind::Conversion => Response::Unconverted(
             Failure::new("ModuleNotLoaded", "it is not loaded").hint("enable it, or use the stored version"),
         ),
-        None if modules.ids().any(|id| id.name() == route.module) => return Err("the module is not loaded".into()),
+        None if modules.may_have(&route.module) => return Err("the module is not loaded".into()),
         // It is purged after the first converge, which it must not hold up.
         None => Response::Skipped,
     };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::converge::Scheduler;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::requirement::Platform;
 use barbless_domain::run::Sum;
 use barbless_engine::reconciler::inspect::{ADDON_OPERATOR, Inspection};
 use barbless_engine::reconciler::{self, Handle};
@@ -114,7 +115,15 @@ async fn items_of(
         }
         (View::Render, Some(it)) => it.manifests(&secrets),
         (View::Approval, Some(_)) => Vec::from_iter(plan),
-        (View::Dump, Some(it)) => vec![it.dump(&secrets)],
+        (View::Dump, Some(it)) => {
+            let mut item = it.dump(&secrets);
+            // For `barbless plan`.
+            if id.is_global() && options.show_secrets {
+                let Platform { deckhouse_version, modules, values, .. } = shared.fleet.platform();
+                item["platform"] = json!({"version": deckhouse_version, "modules": modules, "values": values});
+            }
+            vec![item]
+        }
         _ if scope.name().is_some() => {
             return Err(Report { message: "the operator does not manage it".to_owned(), ..not_found(scope) });
         }
@@ -124,7 +133,7 @@ async fn items_of(
 }
 
 fn ids(shared: &Shared, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
-    let mut modules = shared.modules().into_iter().flat_map(|modules| modules.ids()).cloned();
+    let mut modules = shared.modules().into_iter().flat_map(crate::modules::Modules::all_ids);
     Ok(match scope {
         Scope::One(id) => vec![id.clone()],
         Scope::All | Scope::Namespace(_) => {

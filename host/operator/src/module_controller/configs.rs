@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use super::objects::Objects;
-use crate::modules::Modules;
+use crate::modules::{ModuleSet, Modules};
 use crate::shared::Shared;
 
 /// Pause before a ModuleConfig is looked at again that could not be judged, or whose status could not be written.
@@ -56,7 +56,7 @@ struct Judged {
 /// it returns when one of them is deleted.
 pub(super) async fn follow(
     shared: &Shared,
-    modules: &Modules,
+    (all, modules): (&Modules, &ModuleSet),
     started: &BTreeMap<ModuleId, SeenModule>,
     changes: mpsc::Sender<Vec<(ModuleId, DesiredState)>>,
 ) {
@@ -68,7 +68,7 @@ pub(super) async fn follow(
     let mut judged: BTreeMap<String, Judged> = BTreeMap::new();
     let (mut wishes, mut again) = (BTreeMap::new(), BTreeSet::new());
     let mut purge_requests = Vec::new();
-    let mut retries = tokio::time::interval(PAUSE);
+    let (mut retries, mut problems) = (tokio::time::interval(PAUSE), all.problems.subscribe());
     loop {
         let (mut changed, mut unreported) = (Vec::new(), Vec::new());
         for name in std::mem::take(&mut dirty) {
@@ -84,7 +84,10 @@ pub(super) async fn follow(
             }
             let Some((id, first)) = modules.graph.id(&name).and_then(|id| started.get_key_value(&id)) else { continue };
             let Some(seen) = seen.filter(|it| it.uid == first.uid) else { return };
-            let wish = wish(first, seen, judged.get(&name), wishes.get(id));
+            let mut wish = wish(first, seen, judged.get(&name), wishes.get(id));
+            let problem = problems.borrow().get(&name).cloned();
+            let place = "modules of the operator's configuration".to_owned();
+            wish.desired.refused.extend(problem.map(|failure| RefusedRequest { place, failure }));
             if wishes.insert(*id, wish.clone()).as_ref() != Some(&wish) {
                 changed.push((*id, wish));
             }
@@ -104,6 +107,7 @@ pub(super) async fn follow(
         tokio::select! {
             names = configs.changed() => dirty.extend(names),
             names = objects.changed() => dirty.extend(names),
+            Ok(()) = problems.changed() => dirty.extend(modules.ids().map(ToString::to_string)),
             _ = retries.tick() => {
                 judged.retain(|name, _| !again.contains(name));
                 dirty.append(&mut again);
@@ -115,7 +119,7 @@ pub(super) async fn follow(
 /// Checks a ModuleConfig, except for the rules that compare with the applied settings.
 pub(crate) async fn check_config(
     shared: &Shared,
-    modules: &Modules,
+    modules: &ModuleSet,
     name: &str,
     object: &Value,
 ) -> Result<(), Failure> {
@@ -124,12 +128,12 @@ pub(crate) async fn check_config(
 
 async fn judge(
     shared: &Shared,
-    modules: &Modules,
+    modules: &ModuleSet,
     name: &str,
     config: &Config,
     seen: Option<&SeenModule>,
 ) -> Result<(u32, Value), Failure> {
-    let Some((_, package)) = modules.graph.id(name).and_then(|id| modules.packages.get(&id)) else {
+    let Some(package) = modules.package(name) else {
         let names: Vec<&str> = modules.ids().map(|id| id.name()).collect();
         let hint =
             nearest(name, &names).map_or("see kubectl get modules".to_owned(), |it| format!("did you mean '{it}'?"));

@@ -58,12 +58,18 @@ impl<T> Objects<T> {
 /// Tells a replica without a scheduler which modules the leader has installed: it admits Applications, too. Never ends.
 pub(crate) async fn stand_by(shared: &Shared, modules: &Modules) {
     let mut objects = Objects::watch(&shared.cluster, MODULE, SeenModule::of);
+    let mut sets = modules.current.subscribe();
+    objects.changed().await;
     loop {
-        objects.changed().await;
-        let installed = modules.graph.iter().filter_map(|(_, module)| {
+        let set = modules.set();
+        let installed = set.graph.iter().filter_map(|(_, module)| {
             let version = objects.by_name.get(&module.name)?.desired.recorded.provides()?;
             Some((module.name.clone(), parse_version(version).ok()?))
         });
         shared.fleet.provide(Provided { modules: installed.collect(), ..Provided::default() }, BTreeSet::new());
+        tokio::select! {
+            _ = objects.changed() => {}
+            _ = sets.changed() => {}
+        }
     }
 }

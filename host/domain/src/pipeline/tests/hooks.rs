@@ -510,11 +510,13 @@ fn a_removal_is_told_to_a_run_that_was_cancelled_for_less() {
 
 #[test]
 fn a_trigger_lists_the_newest_thousand_changes() {
-    let mut world = installed_with(hooks());
+    let mut world = World::new();
+    world.send(Event::Observed(desired("1.0.0")));
+    world.settle();
     for number in 0..=1_001 {
         world.send(changed("a", &number.to_string()));
     }
-    world.answer();
+    wait(&mut world);
     let Some(Effect::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
         panic!("{:?}", world.flying)
     };
