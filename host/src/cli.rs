@@ -331,10 +331,10 @@ impl Render {
          an empty cluster."
 )]
 pub struct Plan {
-    /// Folder of the package or Helm chart, or a chart archive (.tgz).
+    /// Folder of the package, module or Helm chart, or a chart archive (.tgz).
     pub package: PathBuf,
-    /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
-    /// the package's requirements.
+    /// Platform version, modules and global values (YAML file). Default: for a module, those of the cluster's operator;
+    /// else `platform` of `dev.yaml`, else one that meets the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
     /// Namespace of the application.
@@ -343,7 +343,7 @@ pub struct Plan {
     /// Name of the application. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application (YAML or JSON file). Default: those of the Application in the cluster, or those in
+    /// Settings of the application (YAML or JSON file). Default: those of the Application or ModuleConfig in the cluster, or those in
     /// `dev.yaml` for a development cluster.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub settings: Option<PathBuf>,

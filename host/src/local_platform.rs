@@ -2,11 +2,15 @@
 //! assumed one.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use barbless_domain::configuration::{Configuration, KIND};
 use barbless_domain::deckhouse::assumptions;
+use barbless_domain::limits::GuestLimits;
+use barbless_domain::module::folder::GLOBAL_HOOKS;
 use barbless_domain::package::Package;
 use barbless_domain::requirement::Platform;
+use barbless_domain::values::{self, Patches};
 use barbless_engine::bundle::platform::{around, read_package};
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report, failure_of};
@@ -94,7 +98,7 @@ pub(crate) fn described(folder: &Path, file: Option<&Path>) -> Result<Option<Pla
 }
 
 /// Reads the section by the rules of the operator's configuration.
-fn parse(file: &Path, section: &Value) -> Result<Platform, Report> {
+pub(crate) fn parse(file: &Path, section: &Value) -> Result<Platform, Report> {
     let configuration = json!({"kind": KIND, "platform": section}).to_string();
     Configuration::parse(&file.display().to_string(), &configuration).map(|it| it.platform).map_err(|mut problems| {
         for problem in &mut problems {
@@ -109,4 +113,19 @@ fn parse(file: &Path, section: &Value) -> Result<Platform, Report> {
 fn image_folders(package: &Path) -> Vec<String> {
     let entries = package.join("images").read_dir().into_iter().flatten().flatten();
     entries.filter(|it| it.path().is_dir()).filter_map(|it| it.file_name().into_string().ok()).collect()
+}
+
+/// The defaults of the global hooks beside a module.
+pub(crate) fn global_defaults(module: &Path) -> Result<Arc<Value>, Report> {
+    let folder = around(module).map(|(dir, _)| dir.join(GLOBAL_HOOKS)).filter(|it| it.is_dir());
+    let Some(folder) = folder else { return Ok(Arc::default()) };
+    let global = Package::load(read_package(&folder)?)
+        .map_err(|problems| Report::from(failure_of(&problems)).at(folder.display().to_string()))?;
+    match values::compute(&global, &Value::Null, &Patches::EMPTY, None, GuestLimits::default().values_bytes) {
+        Ok(defaults) => Ok(defaults.values),
+        Err(problems) => {
+            tracing::warn!(why = failure_of(&problems).message, "the global values have no defaults");
+            Ok(Arc::default())
+        }
+    }
 }

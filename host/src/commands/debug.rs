@@ -5,8 +5,10 @@
 //! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report, printable};
@@ -15,6 +17,7 @@ use barbless_operator::inspect_api::errors::{not_found, refusal};
 use barbless_operator::inspect_api::query::Options;
 use barbless_operator::inspect_api::query::{Query, Scope, View};
 use barbless_operator::inspect_api::{leader, status};
+use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Value, json};
 
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
@@ -138,6 +141,19 @@ pub(crate) async fn recording(args: &cli::Replay) -> Result<Recording, Report> {
     serde_json::from_value(document).map_err(|_| {
         Report::new("BadAnswer", "the operator's record cannot be read").hint("use the operator's version of barbless")
     })
+}
+
+/// The platform that the operator gives to packages, as a `platform` section. Only the environment can say where the
+/// operator is.
+pub(crate) async fn platform(kubeconfig: Option<PathBuf>, context: Option<String>) -> Result<Value, Report> {
+    let defaults = cli::Connection::augment_args(clap::Command::new("plan")).try_get_matches_from(["plan"]);
+    let defaults = defaults.and_then(|matches| cli::Connection::from_arg_matches(&matches));
+    let connection = cli::Connection { kubeconfig, context, ..defaults.map_err(|it| Report::of("BadArguments", &it))? };
+    let (scope, options) =
+        (Scope::of_module(ApplicationId::GLOBAL)?, Options { show_secrets: true, ..Options::default() });
+    let mut document = Session::open(&connection).await?.ask(&Query { scope, view: View::Dump, options }).await?;
+    let platform = document.pointer_mut("/items/0/platform").map(Value::take);
+    platform.ok_or_else(|| Report::new("BadAnswer", "the operator is older than this command"))
 }
 
 fn no_cluster(report: Report) -> Report {

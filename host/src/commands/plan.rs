@@ -10,6 +10,7 @@ use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless}
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
+use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
@@ -39,6 +40,7 @@ use crate::ui::Ui;
 
 mod against;
 mod document;
+mod module;
 mod steps;
 mod text;
 
@@ -113,16 +115,19 @@ async fn made(args: &Args) -> Result<Document, Report> {
     // What costs nothing is checked before hooks are built.
     let script = local_package::script(&args.package, args.settings.as_deref())?;
     let manifest = local_package::manifest(&args.package)?;
-    local_package::refuse_module(
-        &manifest,
-        "its plan depends on the global hooks and on other modules, which plan does not run",
-    )?;
     let grants = local_package::grants(args.grants.as_deref())?;
+    let is_module = manifest.package_type == PackageType::Module;
     let name = args.name.clone().unwrap_or_else(|| local_package::default_name_at(&args.package, &manifest.name));
-    let id = local_package::identity(&args.namespace, &name)?;
+    let id =
+        if is_module { module::identity(args, &manifest)? } else { local_package::identity(&args.namespace, &name)? };
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let ground = against::open(args, &id, (&manifest.name, &manifest.version.to_string()), script).await?;
+    let mut ground = against::open(args, &id, (&manifest.name, &manifest.version.to_string()), script).await?;
     let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
+    let kube_version = Cluster::new(ground.client.clone()).version().await?;
+    let (id, local) = match is_module {
+        true => Box::pin(module::prepare(args, id, &mut ground, &sandbox, &kube_version)).await?,
+        false => (id, LocalPlatform::of_package(&args.package, args.platform.as_deref(), &kube_version)?),
+    };
     let wish = PlanRequest {
         id,
         package: manifest.name.clone(),
@@ -141,7 +146,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
     };
     let auto_grant = local_package::auto_grant(&args.package, &wish.grants).filter(|_| ground.is_temporary());
     let document =
-        foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, Some(args), &ground.said.settings_from).await;
+        foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, local, &ground.said.settings_from).await;
     ground.close().await;
     document
 }
@@ -152,7 +157,8 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// If the package or its settings are bad, or the API server does not answer. What goes wrong once hooks have run is a
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Document, Report> {
-    foresee_with(client, sandbox, wish, None, None, &[]).await
+    let local = LocalPlatform::complete(None, &[], &Cluster::new(client.clone()).version().await?);
+    foresee_with(client, sandbox, wish, None, local, &[]).await
 }
 
 async fn foresee_with(
@@ -160,15 +166,10 @@ async fn foresee_with(
     sandbox: Sandbox,
     wish: &PlanRequest,
     auto_grant: Option<AutoGrant>,
-    args: Option<&Args>,
+    local: LocalPlatform,
     sources: &[SettingsSource],
 ) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
-    let kube_version = cluster.version().await?;
-    let local = match args {
-        Some(args) => LocalPlatform::of_package(&args.package, args.platform.as_deref(), &kube_version)?,
-        None => LocalPlatform::complete(None, &[], &kube_version),
-    };
     let (_platform, facts) = watch::channel(local.platform);
     let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
     let mut told = services.notices.subscribe();

@@ -20,14 +20,14 @@ use barbless_domain::event::{Answer, Desired, Event, Failure};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Action, Operation, OperationResult};
-use barbless_domain::pipeline::{self, App};
+use barbless_domain::pipeline::{self, App, Order, Turn};
+use barbless_domain::queue::Ticket;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::run::{LogLine, RunInput};
 use barbless_domain::snapshot::{Projected, SnapshotStore};
 use futures::StreamExt as _;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-use tokio::sync::mpsc;
 
 use super::bindings::{self, Trouble};
 use super::external::Granted;
@@ -97,7 +97,7 @@ pub enum PredictedResult {
 pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desired) -> DryRun {
     let now = instance.now();
     // Nobody watches anything here, so nothing is ever sent.
-    let (events, _inbox) = mpsc::channel(1);
+    let (events, _inbox) = super::inbox::channel(1);
     let app = App::new(instance.id.clone());
     instance.data().wanted = desired.settings.clone();
     instance.data().take_over = desired.take_over;
@@ -107,6 +107,17 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desir
     let mut changed = BTreeMap::new();
     let (mut app, effects) = pipeline::step(app, Event::Observed(desired), now);
     let mut waiting: VecDeque<Effect> = effects.into();
+    if app.id().is_module() {
+        // In place of the scheduler.
+        let order = Order::Run(Arc::new(context.services.platform.borrow().clone()));
+        for event in
+            [Event::Requirements(Vec::new()), Event::Turn(Some(Turn { ticket: Ticket(0), order, failures: 0 }))]
+        {
+            let (next, effects) = pipeline::step(app, event, now);
+            app = next;
+            waiting.extend(effects);
+        }
+    }
     while let Some(effect) = waiting.pop_front() {
         let Some(ticket) = effect.ticket() else { continue };
         let answer = match effect {
@@ -168,6 +179,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desir
                 rehearsal.applies = true;
                 Answer::Done
             }
+            Effect::SetWebhooks { registered, .. } => Answer::Registered(registered),
             // Nothing of this comes before or after an apply.
             _ => Answer::Done,
         };

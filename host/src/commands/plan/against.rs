@@ -96,6 +96,9 @@ pub(super) struct RunOutput {
 }
 
 async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<RunOutput, Report> {
+    if id.is_module() {
+        return Ok(RunOutput::default());
+    }
     let application = match cluster.application(id).await {
         Ok(Some(application)) => application,
         // The host was never installed there.
@@ -129,8 +132,11 @@ async fn development(
     local_package::prepare_cluster(&cluster, id, &script).await?;
     let said = said(&cluster, id).await?;
     // The cluster is a copy, so this is done for real: what users have set by other means stays, as in `barbless dev`.
-    let applied = cluster.create_application(id, package, version, &Value::Object(script.settings)).await;
-    let said = RunOutput { settings: applied?.desired.settings, ..said };
+    let mut settings = Value::Object(script.settings);
+    if !id.is_module() {
+        settings = cluster.create_application(id, package, version, &settings).await?.desired.settings;
+    }
+    let said = RunOutput { settings, ..said };
     Ok(TargetCluster { client, words, said, devcluster: Some(devcluster), _copy: copy })
 }
 

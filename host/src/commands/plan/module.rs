@@ -1,0 +1,95 @@
+//! What a plan for a module starts from: its Module and ModuleConfig, and the global values.
+
+use barbless_cluster::crd::{self, ModuleConfigSpec};
+use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule};
+use barbless_domain::converge::Provided;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::package::{Manifest, Package};
+use barbless_domain::release::conflict;
+use barbless_engine::bundle::platform::read_package;
+use barbless_engine::reconciler::settings;
+use barbless_engine::report::{Exit, Report, failure_of};
+use barbless_sandbox::Sandbox;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::against::TargetCluster;
+use crate::cli::Plan;
+use crate::commands::debug;
+use crate::local_package;
+use crate::local_platform::{self, LocalPlatform};
+
+/// Its identity, unless the cluster has the modules in another namespace.
+pub(super) fn identity(args: &Plan, manifest: &Manifest) -> Result<ApplicationId, Report> {
+    let usage = |message: &str| Err(Report::new("BadArguments", message).exit(Exit::Usage));
+    if manifest.name == ApplicationId::GLOBAL {
+        return usage("the global hooks have no release to plan");
+    }
+    if args.name.as_ref().is_some_and(|name| *name != manifest.name) {
+        return usage("a module always has its own name, so omit --name");
+    }
+    local_package::identity_of(manifest, Some(args.namespace.as_str()).filter(|it| *it != "default"), None)
+}
+
+/// Fills in what the cluster says about the module. Returns its identity there, and its platform.
+pub(super) async fn prepare(
+    args: &Plan,
+    id: ApplicationId,
+    target: &mut TargetCluster,
+    sandbox: &Sandbox,
+    kube_version: &str,
+) -> Result<(ApplicationId, LocalPlatform), Report> {
+    let cluster = Cluster::new(barbless_cluster::harmless(target.client.clone()));
+    let package = Package::load(read_package(&args.package)?).map_err(|problems| failure_of(&problems))?;
+    let global = read(&cluster, MODULE, ApplicationId::GLOBAL).await?.map(|it| SeenModule::of(&it));
+    let own = read(&cluster, MODULE, id.name()).await?.map(|it| SeenModule::of(&it));
+    let said = &mut target.said;
+    if let Some(SeenModule { desired, .. }) = &own {
+        (said.take_over, said.rules) = (desired.take_over, conflict::read(&desired.field_conflicts)?);
+    }
+    if let Some(config) = read(&cluster, MODULE_CONFIG, id.name()).await? {
+        let at = |report: Report| report.at(format!("ModuleConfig {}", id.name()));
+        let spec =
+            ModuleConfigSpec::deserialize(&config["spec"]).map_err(|it| at(Report::of("BadModuleConfig", &it)))?;
+        said.maintenance = spec.maintenance.is_some();
+        if args.settings.is_none() {
+            let converted = settings::latest(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;
+            said.settings = converted.map_err(|failure| at(failure.into()))?.1;
+        }
+    }
+    // Null would mean that the settings were refused.
+    if said.settings.is_null() {
+        said.settings = json!({});
+    }
+    let has_operator = global.is_some() && !target.is_temporary();
+    let mut local = if has_operator && args.platform.is_none() {
+        let section =
+            Box::pin(debug::platform(args.kubeconfig.clone(), args.context.clone())).await.map_err(|report| {
+                let message = format!("cannot get the global values from the operator: {}", report.message);
+                Report { message, ..report }
+                    .hint("this needs the RBAC verb `reveal` on modules/inspect; or pass --platform")
+            })?;
+        LocalPlatform::complete(Some(local_platform::parse("the operator".as_ref(), &section)?), &[], kube_version)
+    } else {
+        let mut local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), kube_version)?;
+        let defaults = Provided { values: local_platform::global_defaults(&args.package)?, ..Provided::default() };
+        let described = Provided { values: Value::Object(local.platform.values.clone()).into(), ..Provided::default() };
+        local.platform = described.onto(&defaults.onto(&local.platform));
+        local.notes.push("the global hooks are not run, so values that they set are missing".to_owned());
+        local
+    };
+    local.platform.modules.insert(id.name().to_owned(), package.manifest.version.clone());
+    if package.source.iter().any(|(path, _)| path.starts_with("crds/")) {
+        local.notes.push("the CRDs in crds/ are applied first; the plan does not compare them".to_owned());
+    }
+    let namespace = own.or(global).map(|it| it.namespace);
+    let id = local_package::identity_of(&package.manifest, Some(namespace.as_deref().unwrap_or(id.namespace())), None)?;
+    Ok((id, local))
+}
+
+async fn read(cluster: &Cluster, kind: &str, name: &str) -> Result<Option<Value>, Error> {
+    match cluster.get(&ObjectRef { gvk: crd::gvk(kind), namespace: String::new(), name: name.to_owned() }).await {
+        Err(Error::KindNotServed { .. }) => Ok(None),
+        outcome => outcome,
+    }
+}
