@@ -25,9 +25,9 @@ pub(crate) fn write(path: &Path, bytes: &[u8]) {
     std::fs::write(path, bytes).unwrap();
 }
 
-/// In a folder that has the files `kubeconfig` and `config`.
+/// In a folder that has the files `kubeconfig` and `config`. The variable `BARBLESS` names another build to measure.
 pub(crate) fn start_operator(folder: &Path, flags: &str) -> tokio::process::Child {
-    tokio::process::Command::new(PROGRAM)
+    tokio::process::Command::new(std::env::var("BARBLESS").unwrap_or_else(|_| PROGRAM.to_owned()))
         .args([
             "operator",
             "--kubeconfig=kubeconfig",
