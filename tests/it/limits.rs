@@ -112,3 +112,57 @@ async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
     stage.ready("web").await;
     operator.stop().await;
 }
+
+#[tokio::test]
+async fn a_list_for_a_hook_has_at_most_ten_thousand_objects() {
+    let devcluster = barbless_devcluster::DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
+    let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(devcluster.router(), "default"));
+    for index in 0..10_001 {
+        let metadata = json!({"name": format!("c{index}"), "labels": {"last": (index == 10_000).to_string()}});
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        cluster.apply_object("test", "default", &object).await.unwrap();
+    }
+    let list = async |labels: &str| {
+        let selectors = barbless_domain::external::Selectors { labels: labels.to_owned(), fields: String::new() };
+        cluster
+            .list_selected(
+                &barbless_domain::identity::Gvk::parse("v1", "ConfigMap").unwrap(),
+                Some("default"),
+                &selectors,
+            )
+            .await
+    };
+    assert_eq!(list("last=false").await.unwrap().len(), 10_000);
+    assert!(list("last").await.unwrap_err().to_string().contains("use a selector"));
+}
+
+#[tokio::test]
+async fn a_repository_has_four_downloads_at_a_time() {
+    let (arrived, answer) = (tokio::sync::watch::Sender::new(0), tokio_util::sync::CancellationToken::new());
+    let (counter, released) = (arrived.clone(), answer.clone());
+    let registry = axum::Router::new().fallback(async move || {
+        counter.send_modify(|count| *count += 1);
+        released.cancelled().await;
+        axum::http::StatusCode::NOT_FOUND
+    });
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let spec = json!({"registry": {"repo": format!("{}/p", listener.local_addr().unwrap()), "scheme": "HTTP"}});
+    tokio::spawn(axum::serve(listener, registry).into_future());
+    let devcluster = barbless_devcluster::DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
+    let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(devcluster.router(), "default"));
+    cluster.establish_crds().await.unwrap();
+    let repository = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "PackageRepository", "metadata": {"name": "r"}, "spec": spec});
+    cluster.apply_object("test", "default", &repository).await.unwrap();
+
+    let bundles = barbless::catalogue::Catalogue::new(cluster, Vec::new(), None).bundles(Some("r"), "shop");
+    let downloads =
+        futures::future::join_all(["1.0.0", "2.0.0", "3.0.0", "4.0.0", "5.0.0"].map(|it| bundles.fetch(it)));
+    let observer = async {
+        arrived.subscribe().wait_for(|count| *count >= 4).await.unwrap();
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        assert_eq!(*arrived.borrow(), 4);
+        answer.cancel();
+    };
+    tokio::time::timeout(crate::world::PATIENCE, futures::future::join(downloads, observer)).await.unwrap();
+    assert_eq!(*arrived.borrow(), 5);
+}

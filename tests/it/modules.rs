@@ -4,9 +4,12 @@
 //! A [`Site`] is an operator with a folder of modules on a cluster. Order and time are tested in a [`rig::Rig`], which has the
 //! scheduler and the loops of the modules without a cluster or a clock.
 
+mod admission;
 pub(crate) mod commands;
 mod life;
 mod model;
+mod orphans;
+mod plan;
 mod queues;
 mod reach;
 mod rig;

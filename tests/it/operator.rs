@@ -7,12 +7,14 @@ pub(crate) mod admission;
 mod api;
 pub(crate) mod chart;
 pub(crate) mod debug;
+mod drift;
 mod election;
 mod isolation;
 mod killed;
 mod life;
 pub(crate) mod observability;
 mod packages;
+mod shards;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -146,7 +148,7 @@ impl Stage {
     }
 
     /// The arguments of an operator; `flags` are written `--name=value` and take the place of those of the stage. No load
-    /// of the machine costs it its Lease.
+    /// of the machine costs it its Lease. With `--shards`, it watches all namespaces.
     pub(crate) fn arguments(&self, flags: &[&str]) -> Vec<String> {
         let usual = [
             ("--namespace", self.api.namespace().to_owned()),
@@ -157,7 +159,9 @@ impl Stage {
             ("--retry-first", "1s".to_owned()),
             ("--retry-max", "2s".to_owned()),
         ];
-        let kept = usual.into_iter().filter(|(name, _)| !flags.iter().any(|flag| flag.split('=').next() == Some(name)));
+        let is_given = |name: &str| flags.iter().any(|flag| flag.split('=').next() == Some(name));
+        let is_replaced = |name: &str| is_given(name) || (name == "--watch-namespace" && is_given("--shards"));
+        let kept = usual.into_iter().filter(|(name, _)| !is_replaced(name));
         let given = ["operator"].iter().chain(flags).map(|flag| (*flag).to_owned());
         given.chain(kept.map(|(name, value)| format!("{name}={value}"))).collect()
     }
@@ -172,7 +176,7 @@ impl Stage {
         let Command::Operator(args) = cli.command else { panic!("these are the arguments of an operator") };
         let client = barbless::app::client_by(router, self.api.namespace());
         let config = Config::new(&args, self.api.namespace()).unwrap();
-        let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
+        let operator = Box::pin(Operator::start_sharded(client, sandbox(), config, args.shards)).await.unwrap();
         let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
         let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
         Operating { shared, shutdown, task }

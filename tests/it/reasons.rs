@@ -24,10 +24,10 @@ const OTHER_WORDS: &[&str] = &[
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \
      CrashLoopBackOff CreateContainerConfigError CreateContainerError RunContainerError ErrImagePull \
-     ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
+     Timeout TooManyRequests ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
     // Kinds, condition types and phases of Barbless.
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
-     OperatorConfiguration Accepted Configured FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
+     OperatorConfiguration Accepted Configured Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error",
     // Tasks, their steps and their states, as the queues show them.
@@ -39,7 +39,7 @@ const OTHER_WORDS: &[&str] = &[
     // Keys of the template context, headings and other names.
     "Digests Enabled Images Instance Name Package Platform Registry Settings Version CRDs Cluster Deckhouse Default Events \
      Helm Help Kind Kubernetes KubernetesVersion Next Notes PlatformVersion Static StoredPatch Threads Unspecified \
-     Upgrade Wire Ki Mi Gi Unnamed String Username",
+     Mon Tue Wed Thu Fri Sat Sun Upgrade Wire Ki Mi Gi Unnamed String Username",
     // Types of binding contexts in shell-operator.
     "Group Schedule Synchronization",
 ];

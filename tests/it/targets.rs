@@ -38,6 +38,7 @@ const SCENARIOS: &[&str] = &[
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
+    ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
         "release::hooks::h32_a_failed_hook_says_how_its_pod_ended_and_what_it_said",
@@ -48,6 +49,8 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "counts every write; where a server is slow there are signs of life of the operation beside",
     ),
     ("operator::observability::", "are about what the process tells, not about the API"),
+    ("operator::shards::commands_find_the_replica_of_a_namespace", "its operators watch all namespaces"),
+    ("operator::shards::every_shard_learns_what_the_modules_provide", "its operators watch all namespaces"),
     (
         "safety::mistakes::a_static_list_does_not_disable_the_modules_of_a_forgotten_folder",
         "its operator watches all namespaces",
@@ -70,6 +73,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
+    ("operator::shards::processes::", "have faults of their own"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
         "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",

@@ -40,6 +40,7 @@ fn jq_programs() {
 fn webhooks() {
     assert_eq!((limits::WEBHOOK_RUNS, limits::WEBHOOK_REQUESTS), (4, 4 + 124));
     assert_eq!(limits::WEBHOOK_REQUEST_NODES, 250_000);
+    assert_eq!(limits::CONVERSION_TIMEOUT * 4 / 5, Duration::from_secs(24));
 }
 
 #[test]

@@ -132,6 +132,7 @@ fn orphan_kinds() {
         let outcome = package.run(&["dev", ".", "--once"]);
         outcome.assert_success();
         assert_eq!(outcome.contains("orphanResources: has more than 100 entries"), is_refused, "{count} kinds");
+        assert_eq!(package.lint().contains("would purge no orphans"), is_refused, "{count} kinds");
     }
 }
 

@@ -57,7 +57,7 @@ fn commands_take_a_single_module_or_say_why_not() {
         ("render @/modules/020-cluster-info", 0, "name: \"unnamed\""),
         ("render @/modules/500-headroom --set global.discovery.zones={a,b}", 0, "replicas: 2"),
         ("render @", 2, "this is a platform"),
-        ("plan @/modules/teams", 2, "teams is a module"),
+        ("plan @/global-hooks", 2, "no release to plan"),
         ("dev @/modules/020-roles", 2, "roles is a module"),
         ("dev @ --name a", 2, "BadArguments"),
     ] {

@@ -1,6 +1,7 @@
 //! Webhook bindings, with the hooks of `tests/guests/webhooks`.
 
 use barbless_cluster::{TrustStore, WatchEvent, WatchSpec};
+use barbless_domain::run::RunEnd;
 use barbless_domain::webhook::WebhookKind::{self, Conversion, Mutating, Validating};
 use barbless_domain::webhook::registration::configuration_name;
 use base64::Engine as _;
@@ -82,12 +83,21 @@ async fn admission_webhooks_stay_within_their_grant_and_go_with_their_module() {
     for what in ["panic", "spin"] {
         assert!(!creation(&site, here, told("stamp", what), "accepted").await.contains("hello"));
     }
+    creation(&site, here, told("guard", "chatter"), "accepted").await;
     creation(&site, here, told("guard", "write"), "cannot request operations or change values").await;
     let secret = json!({"metadata": told("guard", "panic"), "data": {"key": "dG9wLXNlY3JldA=="}});
     let path = format!("/api/v1/namespaces/{here}/secrets?dryRun=All");
     assert!(!answers(&site, "POST", &path, secret, "panicked").await.contains("dG9w"));
     let records = operator.shared.services.runs.of("policy");
     assert!(records.iter().any(|it| it.log.iter().any(|line| line.message == "denied: evil is banned")));
+    // The hook gets 80% of its timeout of 2 s, and 16 KiB of log.
+    let time_limits = records.iter().filter_map(|it| match it.end {
+        RunEnd::TimedOut { limit_ms, .. } => Some(limit_ms),
+        _ => None,
+    });
+    assert!(time_limits.max().is_some_and(|limit| limit <= 1600));
+    let lines = records.iter().map(|it| it.log.iter().filter(|line| line.message.starts_with("xxx")).count());
+    assert!(matches!(lines.max(), Some(14..=16)));
     assert!(records.iter().all(|it| !json!(it.trigger).to_string().contains("dG9w")));
     let roles = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{here}/roles");
     let of_host = json!({"metadata": {"name": "an-operator", "labels": {"app.kubernetes.io/name": "barbless"}}});

@@ -66,6 +66,17 @@ fn the_program_understands_what_the_chart_gives_it() {
     assert_eq!(own(&most, "PrometheusRule")["spec"], alerts);
 }
 
+#[test]
+fn shards_and_persistence_reach_the_program() {
+    let objects = rendered(json!({"shards": 3, "persistence": {"enabled": true, "storageClassName": "fast"}})).unwrap();
+    let set = own(&objects, "StatefulSet");
+    let (claim, pod) = (&set["spec"]["volumeClaimTemplates"][0], &set["spec"]["template"]["spec"]);
+    assert_eq!(arguments(set).shards, 3);
+    assert_eq!([&claim["metadata"]["name"], &claim["spec"]["storageClassName"]], ["data", "fast"]);
+    assert!(pod["volumes"].as_array().unwrap().iter().all(|it| it["name"] != "data"));
+    assert_eq!(pod["securityContext"]["fsGroup"], pod["securityContext"]["runAsGroup"]);
+}
+
 /// A cluster whose operator has this configuration.
 struct Installed(&'static str);
 
@@ -107,6 +118,7 @@ fn the_schema_names_what_is_wrong() {
         (json!({"replicas": 1}), "replicas"),
         (json!({"modules": {"enabled": true, "namespace": "barbless-system"}}), "modules.namespace"),
         (json!({"watchNamespace": "Shop"}), "watchNamespace"),
+        (json!({"watchNamespace": "shop", "shards": 2}), "shards"),
         (json!({"config": {"grants": [{"asRequested": true}]}}), "packages"),
     ] {
         let error = rendered(values).unwrap_err();

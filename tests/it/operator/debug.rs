@@ -1,6 +1,7 @@
 //! The debugging commands, as programs with nothing but a kubeconfig.
 
 mod access;
+mod history;
 
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
@@ -40,14 +41,18 @@ impl Desk {
         self.stage.operator_on(self.stage.api.router(), &[SECURE]).await
     }
 
-    pub(crate) async fn run(&self, line: &str) -> (i32, String) {
+    fn program(&self) -> tokio::process::Command {
         let mut program = self.stage.program();
         program.env("BARBLESS_OPERATOR_NAMESPACE", self.stage.api.namespace());
         // A development cluster needs no credentials.
         if self.stage.api.is_real() {
             program.env("BARBLESS_OPERATOR_TOKEN_FILE", self.stage.path("token"));
         }
-        outcome(&mut program, line).await
+        program
+    }
+
+    pub(crate) async fn run(&self, line: &str) -> (i32, String) {
+        outcome(&mut self.program(), line).await
     }
 
     /// Waits until a command succeeds and prints all of this.

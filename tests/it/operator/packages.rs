@@ -1,7 +1,10 @@
 //! From `barbless package push` to an installed application, with a real registry.
 
+mod modules;
 mod registry;
 mod signatures;
+mod sources;
+mod updates;
 
 use std::sync::Arc;
 
@@ -78,6 +81,7 @@ async fn scanner(stage: &Stage) -> AbortOnDropHandle<()> {
     stage.api.alone().await;
     let cluster = Cluster::new(barbless::app::client_by(stage.api.seen_by_the_program(stage.api.router()), "default"));
     let catalogue = Catalogue::new(cluster.clone(), vec![stage.path("packages")], None);
+    catalogue.read_secrets_in(stage.api.namespace());
     AbortOnDropHandle::new(tokio::spawn(async move { catalogue.run(cluster, None).await }))
 }
 

@@ -8,6 +8,10 @@ fn misbehave(ctx: &Context, hook: &str, object: &Value) -> Result<()> {
     match object["metadata"]["annotations"][hook].as_str() {
         Some("panic") => panic!("it has {}", object["data"]),
         Some("write") => ctx.values().set("/internal/seen", &true),
+        Some("chatter") => {
+            (0..100).for_each(|_| log::info!("{}", "x".repeat(1000)));
+            Ok(())
+        }
         Some("spin") => loop {
             std::hint::black_box(());
         },

@@ -86,16 +86,26 @@ impl Registry {
 
     /// Runs cosign in the folder of the registry, with a password for its keys. `None` where it is not installed.
     pub(super) async fn cosign(&self, line: &str) -> Option<()> {
-        let mut command = tokio::process::Command::new("cosign");
+        self.tool("cosign", line).await
+    }
+
+    /// Runs Helm in the folder of the registry. `None` where it is not installed.
+    pub(super) async fn helm(&self, line: &str) -> Option<()> {
+        self.tool("helm", line).await
+    }
+
+    async fn tool(&self, name: &str, line: &str) -> Option<()> {
+        let mut command = tokio::process::Command::new(name);
         command.args(line.replace("ROOT", &format!("{}/packages", self.host)).split_whitespace());
         command.current_dir(self.path("")).env("DOCKER_CONFIG", self.path("")).env("NO_PROXY", "127.0.0.1");
         command.env("COSIGN_PASSWORD", "test").env("SSL_CERT_FILE", self.path("ca.pem"));
         let Ok(output) = command.stdin(Stdio::null()).output().await else {
-            assert!(std::env::var_os("CI").is_none(), "CI needs cosign");
-            std::io::Write::write_all(&mut std::io::stderr(), b"no cosign: a test is left out\n").unwrap();
+            assert!(std::env::var_os("CI").is_none(), "CI needs {name}");
+            let notice = format!("no {name}: a test is left out\n");
+            std::io::Write::write_all(&mut std::io::stderr(), notice.as_bytes()).unwrap();
             return None;
         };
-        assert!(output.status.success(), "cosign {line}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(output.status.success(), "{name} {line}: {}", String::from_utf8_lossy(&output.stderr));
         Some(())
     }
 

@@ -1,0 +1,57 @@
+//! `history`, `rollback`, `logs --follow` and `replay`.
+
+use std::process::Stdio;
+
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+
+use super::*;
+use crate::operator::PATIENCE;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rollback_restores_a_revision_of_the_history() {
+    let desk = Desk::new().await;
+    let stage = &desk.stage;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.publish(&plain("shop", "2.0.0", ""));
+    let _operator = desk.operator().await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    assert!(desk.run("rollback web").await.1.contains("no earlier successful revision"));
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    stage.shows("web", "version", json!("2.0.0")).await;
+    stage.ready("web").await;
+    desk.shows("history web", &["REVISION", "superseded", "1.0.0", "deployed", "2.0.0"]).await;
+    let (exit, text) = desk.run("rollback web 9").await;
+    assert!(exit != 0 && text.contains("NoSuchRevision"), "{text}");
+    let (exit, text) = desk.run("rollback web --wait").await;
+    assert!(exit == 0 && text.contains("rolled back to revision 1"), "{text}");
+    assert_eq!(stage.config_map("web-config").await["data"]["version"], "1.0.0");
+    let last = &desk.json("history web", &[]).await["items"][2];
+    assert_eq!([&last["revision"], &last["rollbackOf"], &last["status"]], [&json!(3), &json!(1), &json!("deployed")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logs_are_followed_and_a_run_of_the_operator_is_replayed() {
+    let desk = Desk::new().await;
+    let stage = &desk.stage;
+    stage.publish(&witnessed("shop", "1.0.0", ""));
+    std::fs::create_dir(stage.path("data")).unwrap();
+    let data = format!("--data-dir={}", stage.path("data").display());
+    let _operator = stage.operator_on(stage.api.router(), &[SECURE, &data, "--retry-first=1h", "--retry-max=1h"]).await;
+    stage.install("web", "shop", json!({"failIn": "beforeHelm"})).await;
+    desk.shows("logs web", &["beforeHelm fails"]).await;
+    let mut follower = desk.program().args(["logs", "web", "-f", "--tail=1"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(follower.stdout.take().unwrap()).lines();
+    let mut next_failure = async || loop {
+        let line = tokio::time::timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().unwrap();
+        if line.contains("beforeHelm fails") {
+            return line.split_whitespace().next().unwrap().parse::<u64>().unwrap();
+        }
+    };
+    let first = next_failure().await;
+    desk.shows("retry web", &[]).await;
+    assert!(next_failure().await > first);
+
+    assert_eq!(desk.json(&format!("replay {first}"), &["before"]).await["identical"], true);
+    assert_eq!(desk.run("replay 99999").await.0, 5);
+}

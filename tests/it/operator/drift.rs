@@ -1,0 +1,77 @@
+//! `spec.driftDetection`. The regular check is minutes away, so whatever happens here was caused by a watch.
+
+use super::*;
+use crate::release::chart::deployment;
+
+async fn edit(stage: &Stage, data: Value) {
+    stage.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": data})).await.unwrap();
+}
+
+async fn drifted(stage: &Stage, field: &str) -> Value {
+    let names = |it: &Value| it["status"]["conditions"].to_string().contains(field);
+    stage.until("web", "drifted", |it| condition(it, "Drifted") == "True/ObjectsEdited" && names(it)).await
+}
+
+async fn not_drifted(stage: &Stage) {
+    stage.until("web", "without drift", |it| !condition(it, "Drifted").starts_with("True")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn edits_are_reported_without_their_values_and_deleted_objects_are_restored() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.ready("web").await;
+    edit(&stage, json!({"word": "private", "added": "by another"})).await;
+    let web = drifted(&stage, "web-config: .data.word").await;
+    assert!(!["private", "added"].iter().any(|it| web["status"].to_string().contains(it)), "{web}");
+    assert_eq!(condition(&web, "Ready"), "True/Ready");
+    assert_eq!(stage.config_map("web-config").await["data"]["word"], "private");
+
+    stage.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
+    stage.shows("web", "word", json!("hello")).await;
+    not_drifted(&stage).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn edits_are_undone_without_a_revision_unless_ignored_or_in_maintenance() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/web.yaml", &deployment("server").0.to_string()));
+    stage.install("web", "shop", json!({})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.ready("web").await;
+    edit(&stage, json!({"word": "before it was enabled"})).await;
+    let ignore = json!([{"object": "Deployment/*", "field": ".spec.replicas"}]);
+    stage.change("web", json!({"driftDetection": {"mode": "Correct", "ignore": ignore}})).await;
+    stage.shows("web", "word", json!("hello")).await;
+    stage.ready("web").await;
+    let revisions = stage.list("Secret", "owner=helm").await.len();
+
+    let container = json!({"name": "main", "image": "other"});
+    let patch = json!({"spec": {"replicas": 2, "template": {"spec": {"containers": [container]}}}});
+    stage.send("PATCH", "apis/apps/v1", "deployments/server", &patch).await.unwrap();
+    edit(&stage, json!({"word": null})).await;
+    stage.shows("web", "word", json!("hello")).await;
+    let server = eventually("the image", async || {
+        let spec = stage.object("apps/v1", "Deployment", "server").await["spec"].take();
+        if spec["template"]["spec"]["containers"][0]["image"] == "i" { Ok(spec) } else { Err(spec.to_string()) }
+    });
+    assert_eq!(server.await["replicas"], 2);
+    assert_eq!(stage.list("Secret", "owner=helm").await.len(), revisions);
+
+    stage.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    stage.until("web", "in maintenance", |it| condition(it, "Managed").starts_with("False")).await;
+    eventually("the label of the maintenance", async || {
+        let labels = stage.config_map("web-config").await["metadata"]["labels"].to_string();
+        if labels.contains("no-resource-reconciliation") { Ok(()) } else { Err(labels) }
+    })
+    .await;
+    stage.ready("web").await;
+    edit(&stage, json!({"word": "mine"})).await;
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    assert_eq!(stage.config_map("web-config").await["data"]["word"], "mine");
+    stage.change("web", json!({"maintenance": null})).await;
+    stage.shows("web", "word", json!("hello")).await;
+}

@@ -1,0 +1,103 @@
+//! Modules from a registry.
+
+use barbless_cluster::crd;
+
+use super::sources::add_repository;
+use super::*;
+use crate::modules::{Site, converged, module};
+
+/// The module `db`, whose ConfigMap shows `word`.
+fn db(version: &str, word: &str) -> PackageSource {
+    let source = module("db", "");
+    let manifest = String::from_utf8_lossy(source.get("module.yaml").unwrap()).replace("1.0.0", version);
+    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "db"}, "data": {"word": word}});
+    source.with("module.yaml", &manifest).with("templates/config.yaml", &config.to_string())
+}
+
+fn list(site: &Site, repository: &str, version: Option<&str>) {
+    let modules = Vec::from_iter(version.map(|it| json!({"name": "db", "repository": repository, "version": it})));
+    let text = json!({"kind": "OperatorConfiguration", "modules": modules}).to_string();
+    std::fs::write(site.stage.path("next.yaml"), text).unwrap();
+    std::fs::rename(site.stage.path("next.yaml"), site.stage.path("config.yaml")).unwrap();
+}
+
+async fn reports(site: &Site, text: &str) -> Value {
+    site.until(crd::gvk("Module"), "", "db", |it| it["status"]["conditions"].to_string().contains(text)).await
+}
+
+async fn remove_repository(site: &Site, name: &str) {
+    site.send("DELETE", &format!("packagerepositories/{name}"), &json!({})).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_is_updated_without_a_restart_and_no_mistake_removes_it() {
+    let Some(mut registry) = Registry::start().await else { return };
+    let site = Site::new().await;
+    let (stage, name) = (&site.stage, &format!("m-{}", site.stage.api.namespace()));
+    for (version, word) in [("1.0.0", "first"), ("2.0.0", "second")] {
+        registry.push(&db(version, word), "").await;
+    }
+    add_repository(stage, name, json!({"registry": registry.spec()})).await;
+    list(&site, name, Some("1.0.0"));
+    let flags = ["--enable-modules", "--module-retry-first=1s", "--module-retry-max=2s"];
+    let operator = stage.operator(&flags).await;
+    site.shows("db", "word", json!("first")).await;
+    stage.publish(&plain("shop", "1.0.0", crate::operator::NEEDS_DB));
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    let uids = async || {
+        let gvk = barbless_domain::identity::Gvk::parse("v1", "ConfigMap").unwrap();
+        let db = site.until(gvk, &site.namespace(), "db", |_| true).await;
+        [db, stage.config_map("web-config").await].map(|it| it["metadata"]["uid"].clone())
+    };
+    let before = uids().await;
+
+    list(&site, name, Some("2.0.0"));
+    site.shows("db", "word", json!("second")).await;
+    list(&site, name, Some("3.0.0"));
+    assert_eq!(reports(&site, "version 3.0.0").await["spec"]["version"], "2.0.0");
+    list(&site, name, None);
+    reports(&site, "ModuleUnlisted").await;
+
+    // The digest is pinned.
+    operator.stop().await;
+    registry.push(&db("2.0.0", "moved"), "--force").await;
+    let operator = stage.operator(&flags).await;
+    eventually("the module", async || operator.shared.modules().unwrap().get("db").ok_or_else(String::new)).await;
+    converged(&operator).await;
+    site.shows("db", "word", json!("second")).await;
+
+    operator.stop().await;
+    registry.process.kill().await.unwrap();
+    let operator = stage.operator(&flags).await;
+    reports(&site, "RegistryUnavailable").await;
+    stage.until("web", "frozen", |it| condition(it, "Frozen").starts_with("True")).await;
+    converged(&operator).await;
+    assert!(before.iter().all(Value::is_string) && uids().await == before);
+    stage.delete("web").await;
+    operator.stop().await;
+    remove_repository(&site, name).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_waits_for_its_repository_and_leaves_once_disabled_and_unlisted() {
+    let Some(registry) = Registry::start().await else { return };
+    let site = Site::new().await;
+    let name = &format!("n-{}", site.stage.api.namespace());
+    site.put("modules/other", &module("other", ""));
+    registry.push(&db("1.0.0", "first"), "").await;
+    list(&site, name, Some("1.0.0"));
+    let operator = site.operator(&[]).await;
+    site.ready("other").await;
+    reports(&site, "RepositoryNotFound").await;
+    add_repository(&site.stage, name, json!({"registry": registry.spec()})).await;
+    site.shows("db", "word", json!("first")).await;
+    site.ready("db").await;
+    list(&site, name, None);
+    site.configure("db", json!({"enabled": false})).await;
+    site.until(crd::gvk("Module"), "", "db", Value::is_null).await;
+    site.shows("db", "word", Value::Null).await;
+    site.shows("other", "word", json!("hello")).await;
+    operator.stop().await;
+    remove_repository(&site, name).await;
+}
