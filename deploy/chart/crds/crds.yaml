@@ -31,6 +31,10 @@ spec:
       name: Repository
       priority: 1
       type: string
+    - jsonPath: .status.currentVersion.version
+      name: Current
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=='Installed')].status
       name: Installed
       priority: 1
@@ -50,6 +54,60 @@ spec:
           spec:
             description: "The desired state of an application: an installed instance of a package."
             properties:
+              autoRollback:
+                description: Rollback of failed upgrades.
+                nullable: true
+                properties:
+                  enabled:
+                    description: Return to the previous version if an upgrade fails or turns Degraded.
+                    type: boolean
+                  observationPeriod:
+                    description: How long after an upgrade a Degraded object causes a rollback. Defaults to `5m`.
+                    maxLength: 16
+                    minLength: 2
+                    nullable: true
+                    pattern: ^(\d{1,4}h)?(\d{1,4}m)?(\d{1,4}s)?$
+                    type: string
+                required:
+                - enabled
+                type: object
+              driftDetection:
+                description: Detection of edited and deleted objects.
+                nullable: true
+                properties:
+                  ignore:
+                    description: Objects and fields that others may edit.
+                    items:
+                      description: Edits that are not drift.
+                      properties:
+                        field:
+                          description: >-
+                            A path such as `.spec.replicas`, with everything below it. Defaults to the
+                            whole object.
+                          maxLength: 512
+                          nullable: true
+                          pattern: ^\..+$
+                          type: string
+                        object:
+                          description: "`Kind/name` or `Kind.group/name`; `*` is a wildcard."
+                          maxLength: 512
+                          pattern: ^[A-Z*][^/]*/.+$
+                          type: string
+                      required:
+                      - object
+                      type: object
+                    maxItems: 200
+                    type: array
+                  mode:
+                    description: "`Report` sets the condition `Drifted`, and `Correct` undoes the edits. Both restore deleted objects at once."
+                    enum:
+                    - Disabled
+                    - Report
+                    - Correct
+                    type: string
+                required:
+                - mode
+                type: object
               maintenance:
                 description: A maintenance mode.
                 enum:
@@ -75,7 +133,7 @@ spec:
                 minLength: 1
                 type: string
               releaseChannel:
-                description: Release channel that the version came from. Informational only.
+                description: Has no effect. Use `update.channel` to follow a channel.
                 nullable: true
                 type: string
               resourceRequests:
@@ -182,11 +240,13 @@ spec:
                 description: Accepted for compatibility with Deckhouse. Has no effect.
                 type: number
               update:
-                description: "Automatic update policy. Has no effect: change `packageVersion` to update."
+                description: >-
+                  Automatic updates. They need `channel` or `versions`, and never change
+                  `packageVersion`.
                 nullable: true
                 properties:
                   blockOnAlerts:
-                    description: Alerts that block an update.
+                    description: "Not supported: while it is enabled, nothing is updated."
                     nullable: true
                     properties:
                       enabled:
@@ -201,6 +261,12 @@ spec:
                         minimum: 0.0
                         type: integer
                     type: object
+                  channel:
+                    description: Follow this release channel of the repository.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
                   mode:
                     default: AutoPatch
                     description: Which new versions are installed automatically.
@@ -208,6 +274,14 @@ spec:
                     - AutoPatch
                     - Auto
                     - Manual
+                    type: string
+                  versions:
+                    description: >-
+                      Follow the newest version in this semver range, such as `>=1.2 <2`. With
+                      `channel`, both must allow a version.
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
                     type: string
                   windows:
                     description: Update windows. Empty means any time.
@@ -475,6 +549,13 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
+              update:
+                description: |-
+                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
+                  the `failed` versions.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
               urls:
                 description: URLs of the application.
                 items:
@@ -902,6 +983,33 @@ spec:
           spec:
             description: An OCI registry that provides packages.
             properties:
+              charts:
+                description: >-
+                  Helm charts below `registry.repo`, as `helm push` stores them. If set, the
+                  registry is not scanned for packages.
+                items:
+                  description: A Helm chart in a registry.
+                  properties:
+                    name:
+                      description: Name of the chart.
+                      pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                      type: string
+                    versions:
+                      description: >-
+                        Semver range of the versions to offer. A scan downloads each of them once.
+                        Defaults to all but pre-releases.
+                      maxLength: 256
+                      minLength: 1
+                      nullable: true
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               registry:
                 description: The registry.
                 properties:
@@ -933,6 +1041,19 @@ spec:
                     - https
                     nullable: true
                     type: string
+                  secretRef:
+                    description: |-
+                      A Secret in the operator's namespace with `.dockerconfigjson`, or `username` and `password`. It overrides the other
+                      credentials.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        pattern: ^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$
+                        type: string
+                    required:
+                    - name
+                    type: object
                   shareCredentialsWith:
                     description: >-
                       Namespaces in which templates get the credentials, for image pull secrets; `*`
@@ -1134,8 +1255,16 @@ spec:
               critical:
                 description: Whether the module is critical. Critical modules run before all others.
                 type: boolean
+              digest:
+                description: The digest of its image in that repository.
+                nullable: true
+                type: string
               namespace:
                 description: The namespace of its release.
+                type: string
+              repository:
+                description: The PackageRepository that it comes from. Absent for a module of the directory.
+                nullable: true
                 type: string
               version:
                 description: Version of its package.
@@ -1372,6 +1501,13 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
+              update:
+                description: |-
+                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
+                  the `failed` versions.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
               urls:
                 description: URLs of the application.
                 items:
