@@ -123,3 +123,47 @@ async fn credential_helpers_are_asked_in_order() {
         assert_eq!(stderr.contains("credential helper"), warns, "{config}: {stderr}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expired_oidc_token_is_refreshed_once_and_saved() {
+    use base64::prelude::*;
+    let token = |expiry: u64| format!("h.{}.s", BASE64_URL_SAFE_NO_PAD.encode(json!({"exp": expiry}).to_string()));
+    let (expired, fresh) = (token(1), token(99_999_999_999));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let issuer = format!("http://{}", listener.local_addr().unwrap());
+    let (discovery, tokens) = (
+        json!({"token_endpoint": format!("{issuer}/token")}),
+        json!({"id_token": fresh, "refresh_token": "second-canary"}),
+    );
+    let exchange = async move |form: String| match form.as_str() {
+        "grant_type=refresh_token&refresh_token=first-canary&client_id=c" => (StatusCode::OK, tokens.to_string()),
+        _ => (StatusCode::BAD_REQUEST, form),
+    };
+    let provider = axum::Router::new()
+        .route("/token", axum::routing::post(exchange))
+        .fallback(async move || discovery.to_string());
+    tokio::spawn(axum::serve(listener, provider).into_future());
+    let (folder, (server, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
+    let (folder, variables) = (folder.path(), [("KUBECONFIG", "config")]);
+    let write = |refresh_token: &str| {
+        let config =
+            json!({"idp-issuer-url": issuer, "client-id": "c", "id-token": expired, "refresh-token": refresh_token});
+        let user = json!({"auth-provider": {"name": "oidc", "config": config}});
+        write_kubeconfig(folder, &json!({"server": format!("http://{server}")}), &user);
+        std::fs::read_to_string(folder.join("config")).unwrap()
+    };
+    let before = write("first-canary");
+    for _ in 0..2 {
+        assert_heard(&heard, &format!("Bearer {fresh}"), &run(folder, "get", &variables).await);
+        let saved = std::fs::read_to_string(folder.join("config")).unwrap();
+        assert_eq!(saved, before.replace(&expired, &fresh).replace("first-", "second-"));
+    }
+
+    let before = write("revoked-canary");
+    let error = run(folder, "get", &variables).await;
+    assert!(error.contains("400 Bad Request") && !error.contains("canary"), "{error}");
+    assert_eq!(std::fs::read_to_string(folder.join("config")).unwrap(), before);
+    assert!(!folder.join("config.lock").exists());
+    std::fs::write(folder.join("config.lock"), "").unwrap();
+    assert!(run(folder, "get", &variables).await.contains("config.lock") && folder.join("config.lock").exists());
+}

@@ -48,7 +48,8 @@ const OTHER_WORDS: &[&str] = &[
 const DEPRECATED: [&str; 2] = ["FailurePoliciesDiffer", "QueuesDiffer"];
 
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.
-const COMPOSED: [[&str; 3]; 3] = [
+const COMPOSED: [[&str; 3]; 4] = [
+    ["ApplicationNotFound", "{kind}NotFound", "Application"],
     ["KubernetesVersionUnmet", "{reason}Unmet", "KubernetesVersion"],
     ["PlatformVersionUnmet", "{reason}Unmet", "PlatformVersion"],
     ["ModuleNotFound", "{kind}NotFound", "Module"],

@@ -60,6 +60,14 @@ impl DriftPolicy {
         rules
     }
 
+    /// The conflict rules, after all others, of an apply that only recreates deleted objects: an edit that is merely
+    /// reported must not stop it.
+    #[must_use]
+    pub fn recreation_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
+        let yields = |rule| Rule { settlement: Settlement::Yield, ..rule };
+        if self.corrects { Vec::new() } else { conflict::take_all(objects).into_iter().map(yields).collect() }
+    }
+
     /// The conflict rules of an install, upgrade or rollback, which come after the user's.
     #[must_use]
     pub fn apply_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {

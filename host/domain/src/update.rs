@@ -24,6 +24,7 @@ use status::{FailedVersion, Rollback, Selection, Upgrade};
 
 const ROLLED_BACK: &str = "UpgradeRolledBack";
 const UPDATING: &str = "Updating";
+const PAUSED: &str = "UpdatesPaused";
 /// How long the objects must stay Degraded for a rollback.
 const DEGRADED_FOR: Duration = Duration::from_secs(10);
 /// Failed versions that are remembered, and the characters of their messages.
@@ -75,7 +76,7 @@ pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
         (_, Rollout::RollingBack) => {}
         (_, Rollout::Paused) if spec.is_active() => {
             decision.status.upgrade = None;
-            decision.say("UpdatesPaused", "it is in maintenance, suspended, frozen or held by a rollback".to_owned());
+            decision.say(PAUSED, "it is in maintenance, suspended, frozen or held by a rollback".to_owned());
         }
         (Some(installed), _) if decision.observe(situation, installed, &wanted) => {}
         (Some(installed), _) => match &spec.policy {
@@ -84,6 +85,10 @@ pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
             None => decision.describe_selection(),
         },
         (None, _) => {}
+    }
+    // A refused rollback says more than that the upgrade goes on.
+    if let Some(Milestone { reason, message, .. }) = decision.event.clone().filter(|it| it.warning) {
+        decision.say(&reason, message);
     }
     decision
 }
@@ -108,7 +113,10 @@ impl Decision {
                 self.say(ROLLED_BACK, format!("version {from} failed and was rolled back to {version}"));
             }
             Some(Selection { version, .. }) => {
-                self.say("UpdatesPaused", format!("version {version} stays until spec.packageVersion changes"));
+                self.say(
+                    "VersionKept",
+                    format!("an update selected version {version}; change spec.packageVersion to leave it"),
+                );
             }
             None => self.say("", String::new()),
         }

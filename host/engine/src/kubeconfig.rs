@@ -1,10 +1,21 @@
 //! Reads a kubeconfig as kubectl does, where the client library differs.
 
+use std::path::{Path, PathBuf};
+
 use axum::http::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
 
 use crate::report::Report;
+
+pub(crate) mod oidc;
+
+/// Where the kubeconfig may be, if `--kubeconfig` is `given`.
+pub(crate) fn files(given: Option<&Path>) -> Vec<PathBuf> {
+    let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    let usual = std::env::split_paths(&list).chain(std::env::home_dir().map(|it| it.join(".kube/config")));
+    given.map_or_else(|| usual.collect(), |it| vec![it.to_owned()])
+}
 
 /// The files of `KUBECONFIG` without those that are absent, or else the user's.
 pub(crate) fn read() -> Result<Kubeconfig, KubeconfigError> {

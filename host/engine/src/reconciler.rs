@@ -324,7 +324,7 @@ impl Driver {
                 Event::Answered(ticket, _) => {
                     self.flying.remove(ticket);
                 }
-                Event::Observed(desired) => self.remember(desired).await,
+                Event::Observed(desired) => Box::pin(self.remember(desired)).await,
                 _ => {}
             }
             self.step(event);

@@ -79,6 +79,7 @@ pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(
             let proxy = proxy.or_else(|| kubeconfig::proxy_of_environment(&config.cluster_url));
             config.proxy_url = proxy.as_deref().map(kubeconfig::parse_proxy).transpose()?;
             kubeconfig::trim_token_file(&mut config.auth_info);
+            Box::pin(kubeconfig::oidc::refresh(&mut config.auth_info, &kubeconfig::files(path))).await?;
             (config, context)
         }
         Err(report) if is_named => return Err(report),

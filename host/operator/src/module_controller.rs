@@ -117,12 +117,20 @@ async fn take_stock(
     Ok((seen, present))
 }
 
-/// The bundle of a module is read once, with the folder.
-struct Bundle(Arc<PackageSource>);
+/// The bundle of a module is read once, with its set.
+struct Bundle {
+    source: Arc<PackageSource>,
+    /// Where it was downloaded, which is where its container images are.
+    repository: Option<Arc<dyn Bundles>>,
+}
 
 impl Bundles for Bundle {
     fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
-        Box::pin(std::future::ready(Ok(PackageSource::clone(&self.0))))
+        Box::pin(std::future::ready(Ok(PackageSource::clone(&self.source))))
+    }
+
+    fn registry(&self, namespace: &str) -> Option<serde_json::Value> {
+        self.repository.as_ref()?.registry(namespace)
     }
 }
 
@@ -198,7 +206,9 @@ impl<'a> Conductor<'a> {
         let trust = self.configuration.trust_in_module(id.name());
         // Any module could run a Pod as an account of the namespace that they share.
         let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
-        let mut instance = Instance::new(id.clone(), Arc::new(Bundle(source)), Grants::Configured(trust));
+        let origin = self.set.origins.get(id.name());
+        let repository = origin.map(|it| self.shared.catalogue.bundles(Some(&it.repository), id.name()));
+        let mut instance = Instance::new(id.clone(), Arc::new(Bundle { source, repository }), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));

@@ -1,7 +1,7 @@
 //! `spec.driftDetection`. The regular check is minutes away, so whatever happens here was caused by a watch.
 
 use super::*;
-use crate::release::chart::deployment;
+use crate::release::chart::{config_map, deployment};
 
 async fn edit(stage: &Stage, data: Value) {
     stage.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": data})).await.unwrap();
@@ -19,7 +19,7 @@ async fn not_drifted(stage: &Stage) {
 #[tokio::test(flavor = "multi_thread")]
 async fn edits_are_reported_without_their_values_and_deleted_objects_are_restored() {
     let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/other.yaml", &config_map("other").0.to_string()));
     stage.install("web", "shop", json!({})).await;
     stage.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
     let _operator = stage.operator(&[]).await;
@@ -28,6 +28,13 @@ async fn edits_are_reported_without_their_values_and_deleted_objects_are_restore
     let web = drifted(&stage, "web-config: .data.word").await;
     assert!(!["private", "added"].iter().any(|it| web["status"].to_string().contains(it)), "{web}");
     assert_eq!(condition(&web, "Ready"), "True/Ready");
+    stage.send("DELETE", "api/v1", "configmaps/other", &json!({})).await.unwrap();
+    eventually("the other object", async || {
+        stage.config_map("other").await.is_object().then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    stage.ready("web").await;
+    drifted(&stage, "web-config: .data.word").await;
     assert_eq!(stage.config_map("web-config").await["data"]["word"], "private");
 
     stage.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();

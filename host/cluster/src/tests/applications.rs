@@ -59,7 +59,10 @@ async fn definitions_are_established_and_can_be_applied_again() {
     );
     let columns = crds[0]["spec"]["versions"][0]["additionalPrinterColumns"].as_array().expect("columns");
     let columns: Vec<&str> = columns.iter().filter_map(|column| column["name"].as_str()).collect();
-    assert_eq!(columns, ["Package", "Version", "State", "Message", "Repository", "Installed", "Ready", "Age"]);
+    assert_eq!(
+        columns,
+        ["Package", "Version", "State", "Message", "Repository", "Current", "Installed", "Ready", "Age"]
+    );
 }
 
 #[tokio::test]

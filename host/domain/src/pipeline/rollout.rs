@@ -47,6 +47,17 @@ impl App {
         self.facts.version.as_deref()
     }
 
+    /// As [`Self::rollout`], for an application that was [`Rollout::Paused`], perhaps in an earlier process. Only a render
+    /// shows whether a rollback still holds, so the pause lasts until a reconciliation has ended.
+    #[must_use]
+    pub fn rollout_after_pause(&self) -> Rollout {
+        let is_reconciled = self.loaded().is_some() && self.lifecycle.iter().all(|it| it.task == Task::CheckDrift);
+        match self.rollout() {
+            Rollout::Installed | Rollout::Degraded(_) if !is_reconciled => Rollout::Paused,
+            rollout => rollout,
+        }
+    }
+
     /// See [`Rollout`].
     #[must_use]
     pub fn rollout(&self) -> Rollout {

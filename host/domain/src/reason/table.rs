@@ -204,6 +204,8 @@ pub const AREAS: &[Area] = &[
         row("TooManyFiles", Failed, "The package has more files than the limit."),
         row("UnknownKey", Failed, "A file or the settings contain a key that is not defined.")
             .fix("Check the spelling.").except("2 in the operator's configuration and in test files"),
+        row("VersionKept", Failed, "`spec.update` was removed, and the version that it selected stays.")
+            .fix("Change `spec.packageVersion` to choose another one."),
         row("VersionMismatch", Failed, "The version in `package.yaml` differs from `spec.packageVersion`."),
         row("WrongPackageType", Usage, "The package is a module where an application is expected, or the reverse.")
             .fix("Run a module with `barbless dev` on the folder that holds `modules/`.")

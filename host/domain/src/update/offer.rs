@@ -80,6 +80,9 @@ impl Offers {
         if self.versions.is_empty() {
             return Err(Failure::new(UPDATE_BLOCKED, "the catalog has no ApplicationPackageVersion of the package"));
         }
+        if policy.versions.is_some() && !self.versions.iter().any(|it| policy.allows(it.id.version())) {
+            return Err(Failure::new(UPDATE_BLOCKED, "no version of the catalog is in the range spec.update.versions"));
+        }
         let mut newer = Vec::from_iter(self.versions.iter().filter(|it| {
             let version = it.id.version();
             version > installed.max(floor) && policy.allows(version) && head.is_none_or(|head| version <= head)

@@ -78,9 +78,10 @@ impl Selection {
 
     /// Removing `spec.update` keeps the version. Only another `packageVersion` can end a selection.
     fn holds(&self, spec: &UpdateSpec) -> bool {
+        let is_same = self.package_version.strip_prefix('v').unwrap_or(&self.package_version) == spec.version();
         match self.overrules(spec) {
-            Some(it) => self.package_version == spec.package_version && it.settings_digest == spec.settings_digest,
-            None => self.package_version == spec.package_version || spec.keeps(&self.version),
+            Some(it) => is_same && it.settings_digest == spec.settings_digest,
+            None => is_same || spec.keeps(&self.version),
         }
     }
 }
@@ -93,6 +94,12 @@ impl UpdateStatus {
             self.selected = Some(Selection::new(deployed, spec));
         }
         self
+    }
+
+    /// Whether updates were paused at the last decision.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.reason == super::PAUSED
     }
 
     pub(super) fn selection(&self, spec: &UpdateSpec) -> Option<&Selection> {

@@ -82,6 +82,7 @@ fn the_newest_version_that_the_policy_allows_is_chosen() {
         (json!({"mode": "Auto"}), &[][..], ""),
         (json!({"mode": "Auto", "versions": "^1"}), &["1.3.0"], "UpToDate"),
         (json!({"mode": "Auto", "versions": "<1"}), &[], "UpToDate"),
+        (json!({"mode": "Auto", "versions": "^5"}), &[], "UpdateBlocked"),
         (json!({"mode": "Auto", "versions": "~1.4.0-0"}), &["1.4.0-rc.1"], "UpToDate"),
         (json!({"versions": "*"}), &["1.0.2"], "UpdateBlocked"),
         (json!({"mode": "Manual", "versions": "*"}), &[], "UpdateBlocked"),
@@ -214,4 +215,22 @@ fn only_lasting_degradation_within_the_period_rolls_back() {
         case.wait(lasts);
         assert_eq!(case.step(&degraded), expected, "{after} {lasts} {generation} {rule}");
     }
+}
+
+#[test]
+fn another_spelling_of_the_same_version_is_no_change() {
+    let mut case = Case::new(json!({"update": {"mode": "Auto", "versions": "^1"}}), VERSIONS);
+    assert_eq!(case.path(), ["1.3.0"]);
+    case.spec = json!({"packageVersion": "1.0.0"});
+    assert_eq!((case.step(&Rollout::Installed).as_str(), case.status.reason.as_str()), ("1.3.0", "VersionKept"));
+}
+
+#[test]
+fn a_forbidden_rollback_is_shown_in_the_status() {
+    let mut case = Case::new(json!({"update": {"versions": "*"}, "autoRollback": {"enabled": true}}), &[]);
+    case.offers.versions.push(rules("1.0.1", &json!({"downgrade": {"to": "1.0.1"}})));
+    case.step(&Rollout::Installed);
+    case.step(&Rollout::Progressing);
+    assert_eq!(case.step(&Rollout::Failed("no".to_owned())), "1.0.1");
+    assert_eq!(case.status.reason, "RollbackForbidden");
 }

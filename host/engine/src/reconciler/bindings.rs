@@ -249,7 +249,7 @@ impl Watched {
             let quiet = interruption.quiet_at();
             let event = tokio::select! {
                 event = events.next() => event,
-                Some(object) = retries.due(), if !is_listing => match self.put(&object, &mut retries).await {
+                Some(object) = retries.due(), if !is_listing => match Box::pin(self.put(&object, &mut retries)).await {
                     Ok(changes) => {
                         held.extend(changes);
                         continue;
@@ -288,7 +288,7 @@ impl Watched {
             // The beginning of a list is no news: an attempt at one fails after it.
             let news = !matches!(event, Observation::ListBegins | Observation::Listed(_));
             is_listing = !news;
-            match self.take(event, &mut list, &mut retries).await {
+            match Box::pin(self.take(event, &mut list, &mut retries)).await {
                 Ok(changes) => held.extend(changes),
                 Err(OutOfSync) => {
                     broken = true;

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use barbless_domain::event::Failure;
+use barbless_domain::hook::KubernetesBinding;
+use barbless_domain::identity::Gvk;
 use barbless_domain::limits;
 use barbless_domain::package::Package;
 use barbless_domain::release::tracking::Tracking;
@@ -58,6 +60,15 @@ pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
         Box::pin(conversions.register(context, &manager)).await?;
     }
     Ok(())
+}
+
+/// Whether a binding is about a kind of `crds/` that the cluster does not serve, and so has no objects of.
+pub(super) async fn is_not_installed_yet(context: &Context, package: &Package, binding: &KubernetesBinding) -> bool {
+    let Ok(gvk) = Gvk::parse(&binding.api_version, &binding.kind) else { return false };
+    let defines =
+        |it: &Rendered| it.object["spec"]["group"] == gvk.group && it.object["spec"]["names"]["kind"] == gvk.kind;
+    matches!(context.services.cluster.resolve(&gvk).await, Err(barbless_cluster::Error::KindNotServed { .. }))
+        && read(package).is_ok_and(|(definitions, _)| definitions.iter().any(defines))
 }
 
 /// Without templates, a rendering only reads `crds/`. Returns the CRDs and warnings about them.

@@ -218,7 +218,13 @@ pub async fn snapshots(context: &Arc<Context>) -> Result<(), Failure> {
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
-            let store = listed(context, &package, hook, binding).await?;
+            let store = if super::crds::is_not_installed_yet(context, &package.package, binding).await {
+                let mut store = SnapshotStore::new(binding);
+                store.replace(Vec::new());
+                store
+            } else {
+                listed(context, &package, hook, binding).await?
+            };
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }
     }

@@ -84,7 +84,7 @@ async fn run(
 ) {
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
     let judge = Judge { context: &context, components: &components, detects_drift };
-    let (specs, mut selections) = judge.select(objects).await;
+    let (specs, mut selections) = Box::pin(judge.select(objects)).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
         let (cluster, instance) = (context.services.cluster.clone(), context.instance.id.label());
         // Each list means a drift check, and a shared watch lists whenever a neighbour joins.
@@ -118,12 +118,12 @@ async fn run(
                 if detects_drift && selections[index].fingerprints.note(&seen) {
                     let _ = context.events.send(Event::ObjectsTouched).await;
                 }
-                selections[index].take(seen, &judge).await;
+                Box::pin(selections[index].take(seen, &judge)).await;
             }
             () = moment(tell_at) => {}
             () = moment(recheck_at) => {
                 for selection in &mut selections {
-                    selection.recheck(&judge).await;
+                    Box::pin(selection.recheck(&judge)).await;
                 }
                 recheck_at = None;
             }

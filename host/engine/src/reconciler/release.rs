@@ -323,8 +323,11 @@ async fn apply_planned(
         take_over: decisions.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, &planned.restoring_rules, token)
-        .await?;
+    let mut rules = planned.restoring_rules.clone();
+    if planned.released.as_ref().is_some_and(|last| last.deployed && last.digest == planned.plan.digest) {
+        rules.extend(context.instance.data().drift.iter().flat_map(|it| it.recreation_rules(&planned.plan.objects)));
+    }
+    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, &rules, token).await?;
     if planned.resumes
         && let Err(error) = context.services.cluster.delete_suspended_release(&context.instance.id).await
     {

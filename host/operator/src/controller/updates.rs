@@ -52,10 +52,11 @@ struct State {
 }
 
 /// `None` until the application has heard what it was told.
-fn progress(app: &App, told: &Desired) -> Option<Progress> {
+fn progress(app: &App, told: &Desired, status: &UpdateStatus) -> Option<Progress> {
     let heard = app.desired()?;
+    let rollout = || if status.is_paused() { app.rollout_after_pause() } else { app.rollout() };
     ((heard.generation, &heard.version, heard.rollback_to) == (told.generation, &told.version, told.rollback_to))
-        .then(|| (app.installed_version().map(str::to_owned), app.rollout()))
+        .then(|| (app.installed_version().map(str::to_owned), rollout()))
 }
 
 impl Updater {
@@ -127,8 +128,8 @@ impl Updater {
     /// Waits until [`Self::decide`] is due. Cancel safe.
     pub(super) async fn changed(&mut self, told: &Desired) {
         let Some(state) = &mut self.state else { return std::future::pending().await };
-        let State { offers, platform, decided, recheck_at, .. } = &mut **state;
-        let moved = |app: &App| progress(app, told).is_some_and(|now| Some(&now) != decided.as_ref());
+        let State { status, offers, platform, decided, recheck_at, .. } = &mut **state;
+        let moved = |app: &App| progress(app, told, status).is_some_and(|now| Some(&now) != decided.as_ref());
         tokio::select! {
             Some(_) = self.handle.wait_for(moved) => {}
             Some(()) = OptionFuture::from(offers.as_mut().map(OfferWatch::changed)) => {}
@@ -140,7 +141,7 @@ impl Updater {
 
     pub(super) async fn decide(&mut self, told: &SeenApplication) {
         let Some(state) = &mut self.state else { return };
-        (state.decided, state.recheck_at) = (self.handle.read(|app| progress(app, &told.desired)), None);
+        (state.decided, state.recheck_at) = (self.handle.read(|app| progress(app, &told.desired, &state.status)), None);
         let Some((installed, rollout)) = state.decided.as_ref().filter(|_| !told.desired.deleting) else { return };
         let offers = state.offers.as_mut().and_then(OfferWatch::current);
         let platform = state.platform.borrow_and_update().clone().seen_by(&told.application.spec.package_name);

@@ -86,7 +86,7 @@ pub(super) async fn follow(
             let Some(seen) = seen.filter(|it| it.uid == first.uid) else { return };
             let mut wish = wish(first, seen, judged.get(&name), wishes.get(id));
             let problem = problems.borrow().get(&name).cloned();
-            let place = "modules of the operator's configuration".to_owned();
+            let place = "spec.version".to_owned();
             wish.desired.refused.extend(problem.map(|failure| RefusedRequest { place, failure }));
             if wishes.insert(*id, wish.clone()).as_ref() != Some(&wish) {
                 changed.push((*id, wish));
@@ -134,6 +134,10 @@ async fn judge(
     seen: Option<&SeenModule>,
 ) -> Result<(u32, Value), Failure> {
     let Some(package) = modules.package(name) else {
+        if modules.unavailable.contains(name) {
+            let failure = Failure::new("ModuleNotLoaded", "the module cannot be loaded, so this has no effect yet");
+            return Err(failure.hint(format!("see barbless why module/{name}")));
+        }
         let names: Vec<&str> = modules.ids().map(|id| id.name()).collect();
         let hint =
             nearest(name, &names).map_or("see kubectl get modules".to_owned(), |it| format!("did you mean '{it}'?"));

@@ -53,7 +53,9 @@ impl Page {
 
     fn head(&mut self, document: &Document) {
         let Document { application, package, version, cluster, action, revision, reason, .. } = document;
-        self.line(BOLD, &format!("application {application}: package {package} {version}"));
+        // Only the name of an application has its namespace.
+        let noun = if application.contains('.') { "application" } else { "module" };
+        self.line(BOLD, &format!("{noun} {application}: package {package} {version}"));
         self.line("", &format!("cluster: {cluster}"));
         let revision = match (revision.from, revision.to) {
             (Some(from), Some(to)) => format!("revision {from} → {to}"),

@@ -179,6 +179,7 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
         (&alice, "dump kube-public/nosuch", 6, "Forbidden"),
         (&alice, "runs -A", 6, "at the cluster scope"),
         (&alice, "dump --show-secrets", 6, "cannot reveal"),
+        (&alice, "replay 1", 6, "cannot reveal"),
         (&alice, "dump --as root", 6, "cannot impersonate users"),
         (&alice, "dump --as alice --as-group system:masters", 6, "cannot impersonate groups"),
         (&root, "queue list -A --show-secrets", 0, "kube-public.other"),

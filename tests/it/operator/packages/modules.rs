@@ -10,7 +10,8 @@ use crate::modules::{Site, converged, module};
 fn db(version: &str, word: &str) -> PackageSource {
     let source = module("db", "");
     let manifest = String::from_utf8_lossy(source.get("module.yaml").unwrap()).replace("1.0.0", version);
-    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "db"}, "data": {"word": word}});
+    let data = json!({"word": word, "registry": "{{ .Module.Package.Registry.repository }}"});
+    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "db"}, "data": data});
     source.with("module.yaml", &manifest).with("templates/config.yaml", &config.to_string())
 }
 
@@ -92,6 +93,7 @@ async fn a_module_waits_for_its_repository_and_leaves_once_disabled_and_unlisted
     reports(&site, "RepositoryNotFound").await;
     add_repository(&site.stage, name, json!({"registry": registry.spec()})).await;
     site.shows("db", "word", json!("first")).await;
+    site.shows("db", "registry", json!(format!("{}/packages", registry.host))).await;
     site.ready("db").await;
     list(&site, name, None);
     site.configure("db", json!({"enabled": false})).await;

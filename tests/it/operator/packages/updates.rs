@@ -75,7 +75,7 @@ async fn an_update_that_asks_for_more_waits_for_approval() {
     };
     crate::safety::permission_approval::approve(&stage, &awaits("1.0.0").await).await;
     runs(&stage, "1.0.0").await;
-    stage.publish(&plain(name, "1.0.1", "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [get]}]"));
+    stage.publish(&plain(name, "1.0.1", "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]"));
     let waiting = awaits("1.0.1").await;
     assert_eq!(stage.config_map("a-config").await["data"]["version"], "1.0.0");
     crate::safety::permission_approval::approve(&stage, &waiting).await;
@@ -135,4 +135,43 @@ async fn an_upgrade_that_turns_degraded_is_rolled_back_until_the_spec_changes() 
     assert!(a["status"]["update"]["failed"][0]["message"].as_str().unwrap().starts_with("Degraded"), "{a}");
     stage.change("a", json!({"settings": {"word": "fixed"}})).await;
     runs(&stage, "2.0.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_manual_rollback_pauses_updates_also_after_a_restart_without_the_package() {
+    let stage = Stage::new().await;
+    let name = &format!("h-{}", stage.api.namespace());
+    stage.publish(&plain(name, "1.0.0", ""));
+    let _scanner = scanner(&stage).await;
+    stage.install("a", name, json!({})).await;
+    stage.change("a", json!({"update": {"versions": "*"}})).await;
+    let operator = stage.operator(&[]).await;
+    runs(&stage, "1.0.0").await;
+    let first = stage.cluster.latest_release(&stage.id("a")).await.unwrap().unwrap().revision.to_string();
+    stage.publish(&plain(name, "1.0.1", ""));
+    runs(&stage, "1.0.1").await;
+    stage
+        .cluster
+        .annotate_application(&stage.id("a"), barbless_domain::request::ROLLBACK_TO, Some(&first))
+        .await
+        .unwrap();
+    says(&stage, "UpdatesPaused", "").await;
+    operator.stop().await;
+
+    let (folder, away) = (stage.path("packages").join(name).join("1.0.1"), stage.path("away"));
+    std::fs::rename(&folder, &away).unwrap();
+    stage.publish(&plain(name, "1.0.2", ""));
+    until(&stage, Kind::Version, &format!("local-{name}-v1.0.2"), |it| {
+        it["metadata"]["labels"][DRAFT_LABEL] == "false"
+    })
+    .await;
+    let operator = stage.operator(&[]).await;
+    stage.fails_with("a", "VersionNotFound").await;
+    std::fs::rename(away, folder).unwrap();
+    assert_eq!(stage.ready("a").await["status"]["update"]["reason"], "UpdatesPaused");
+    assert_eq!(stage.config_map("a-config").await["data"]["version"], "1.0.0");
+    stage.change("a", json!({"settings": {"word": "again"}})).await;
+    runs(&stage, "1.0.2").await;
+    stage.delete("a").await;
+    operator.stop().await;
 }

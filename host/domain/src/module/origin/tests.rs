@@ -44,12 +44,12 @@ fn the_configuration_names_what_is_wrong_with_an_entry() {
     let good = "{name: db, repository: r, version: v2.0.0}";
     assert_eq!(parse(good).unwrap().modules(), &by_name(Some(origin(2, ""))));
     for (entries, place) in [
-        (&*format!("{good}, {good}"), "/modules/1/name"),
-        ("{name: global, repository: r, version: 1.0.0}", "/modules/0/name"),
-        ("{name: db, repository: r, version: stable}", "/modules/0/version"),
-        ("{name: db, repository: local, version: 1.0.0}", "/modules/0/repository"),
-        ("{name: db, repository: r, version: 1.0.0, digest: abc}", "/modules/0/digest"),
-        ("{name: db, repository: r, version: 1.0.0, channel: a}", "/modules/0/channel"),
+        (&*format!("{good}, {good}"), "modules[1].name"),
+        ("{name: global, repository: r, version: 1.0.0}", "modules[0].name"),
+        ("{name: db, repository: r, version: stable}", "modules[0].version"),
+        ("{name: db, repository: local, version: 1.0.0}", "modules[0].repository"),
+        ("{name: db, repository: r, version: 1.0.0, digest: abc}", "modules[0].digest"),
+        ("{name: db, repository: r, version: 1.0.0, channel: a}", "modules[0].channel"),
     ] {
         assert_eq!(parse(entries).unwrap_err()[0].path, place);
     }

@@ -108,6 +108,8 @@ fn text(document: &Value) -> String {
         list(&plan["objects"]).iter().map(|it| format!("{} {}", text_of(&it["change"]), text_of(&it["object"])));
     let notes = [("problem", "incomplete"), ("unavailable", "not available"), ("hint", "help")];
     let notes = notes.into_iter().filter_map(|(key, label)| Some(format!("{label}: {}", plan[key].as_str()?)));
+    // A problem can quote the package, so its further lines are indented more than any item.
+    let notes = notes.flat_map(|it| Vec::from_iter(it.replace('\n', "\n    ").lines().map(str::to_owned)));
     section("Plan:", operations.chain(objects).chain(notes).collect());
     lines.iter().map(|line| printable(line, false) + "\n").collect()
 }
