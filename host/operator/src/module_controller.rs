@@ -208,7 +208,8 @@ impl<'a> Conductor<'a> {
         let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
         let origin = self.set.origins.get(id.name());
         let repository = origin.map(|it| self.shared.catalogue.bundles(Some(&it.repository), id.name()));
-        let mut instance = Instance::new(id.clone(), Arc::new(Bundle { source, repository }), Grants::Configured(trust));
+        let mut instance =
+            Instance::new(id.clone(), Arc::new(Bundle { source, repository }), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
