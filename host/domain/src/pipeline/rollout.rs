@@ -53,7 +53,8 @@ impl App {
     pub fn rollout_after_pause(&self) -> Rollout {
         let is_reconciled = self.loaded().is_some() && self.lifecycle.iter().all(|it| it.task == Task::CheckDrift);
         match self.rollout() {
-            Rollout::Installed | Rollout::Degraded(_) if !is_reconciled => Rollout::Paused,
+            Rollout::RollingBack => Rollout::RollingBack,
+            _ if !is_reconciled && self.facts.held.is_none() => Rollout::Paused,
             rollout => rollout,
         }
     }
