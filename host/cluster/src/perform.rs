@@ -462,10 +462,11 @@ impl Work<'_> {
             // The version was replaced, perhaps by this: what a patch makes of the result would have it twice.
             Err(error) if error.is_lost_race() && error.is_in_doubt() => {
                 let written = Written { before, after: &after, subresource: self.operation.subresource };
-                match self.cluster.first_after(&self.target(), live).await?.filter(|it| written.is_in(it, self.manager))
-                {
-                    Some(stored) => stored,
-                    None => return Err(error.doubted(false).into()),
+                match self.cluster.first_after(&self.target(), live).await? {
+                    Some(stored) if written.is_in(&stored, self.manager) => stored,
+                    Some(_) => return Err(error.doubted(false).into()),
+                    // Without the history, it stays in doubt.
+                    None => return Err(error.into()),
                 }
             }
             stored => stored?,
