@@ -133,11 +133,20 @@ pub fn build_crate(dir: &Path, out: &Path, options: &Options) -> Result<Built, B
         crates: &sources.crates,
         recompile: out.exists(),
     };
+    let _lock = options.target_dir.as_ref().and_then(|_| lock(&target_dir));
     let module = compile(&run, target, &search_path(options))?;
     let mut component = component::encode(&name, &read_bounded(&module)?)?;
     sources.stamp(&mut component, &module, &target_dir);
     component::put(out, &component)?;
     Ok(finished(name, out, &component, begun.elapsed(), false))
+}
+
+/// Cargo's own lock ends before its output is read, and the next build in a shared folder may replace that file. If there
+/// can be no lock, Cargo reports what is wrong with the folder.
+fn lock(target_dir: &Path) -> Option<std::fs::File> {
+    std::fs::create_dir_all(target_dir).ok()?;
+    let file = std::fs::File::create(target_dir.join(".barbless-lock")).ok()?;
+    file.lock().ok().map(|()| file)
 }
 
 /// The toolchain that a build in this folder would use.
