@@ -1,0 +1,57 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { useSession } from "../api/session";
+import { shell } from "../format";
+import { Icon } from "./icon";
+
+const CONFIRMATION_MS = 2000;
+
+/** A command line with a button that copies it. */
+export function Command({ line }: { line: string }) {
+  const [copied, setCopied] = useState(false);
+  const code = useRef<HTMLElement>(null);
+  useEffect(() => {
+    const timer = copied ? setTimeout(() => setCopied(false), CONFIRMATION_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [copied]);
+
+  async function copy() {
+    try {
+      await navigator.clipboard.writeText(line);
+      setCopied(true);
+    } catch {
+      // Without access to the clipboard, leave only the keystroke to the user.
+      if (code.current) getSelection()?.selectAllChildren(code.current);
+    }
+  }
+
+  return (
+    <div class="command">
+      <code ref={code}>{line}</code>
+      <button
+        type="button"
+        class="icon-button"
+        aria-label={copied ? "Copied" : "Copy command"}
+        title="Copy"
+        onClick={copy}
+      >
+        <Icon name={copied ? "check" : "copy"} />
+      </button>
+    </div>
+  );
+}
+
+/** A `barbless` command, with the flags that make it reach the same cluster as this page. */
+export function Cli({ words }: { words: (string | number)[] }) {
+  const { flags, replayFlags } = useSession();
+  const readsRuns = ["runs", "logs", "replay"].includes(`${words[0]}`);
+  return <Command line={shell("barbless", ...words) + (readsRuns ? replayFlags : flags)} />;
+}
+
+/** The command that prints what a card shows. */
+export function CliFooter({ words }: { words: (string | number)[] }) {
+  return (
+    <div class="card-footer">
+      <Cli words={words} />
+    </div>
+  );
+}

@@ -1,0 +1,98 @@
+// The resource tree, with the details of the selected object.
+
+import { useMemo, useState } from "preact/hooks";
+import type { Tree, TreeObject } from "../../api/documents";
+import { useResource } from "../../api/resource";
+import { type Subject, apiPath, spelled } from "../../api/subject";
+import { CliFooter, Command } from "../../components/command";
+import { Search } from "../../components/filters";
+import { Icon } from "../../components/icon";
+import { Card, Empty } from "../../components/layout";
+import { Loaded } from "../../components/loaded";
+import { State } from "../../components/state";
+import { Relative } from "../../components/time";
+import { qualified, shell } from "../../format";
+import { useFilters } from "../../router";
+import { TreeGraph } from "./tree";
+import { type Branch, branchOf } from "./tree-layout";
+
+/** There can be a note for each object that the user may not read. */
+const NOTES_MAX = 5;
+
+function rootOf({ application, objects }: Tree): TreeObject {
+  const { namespace, name, created, state, message } = application;
+  const kind = namespace === null ? "Module" : "Application";
+  const health = { status: state, message: message ?? "" };
+  return { group: "deckhouse.io", kind, namespace: namespace ?? "", name, created, health, children: objects };
+}
+
+function find(branch: Branch, id: string): Branch | undefined {
+  if (branch.id === id) return branch;
+  const next = branch.children.find((child) => `${id}/`.startsWith(`${child.id}/`));
+  return next && find(next, id);
+}
+
+function Details({ object, onClose }: { object: TreeObject; onClose: () => void }) {
+  const { group, kind, namespace, name, health, container } = object;
+  const where = namespace ? ["-n", namespace] : [];
+  const problem = container?.problem ?? health?.message;
+  return (
+    <section class="details" aria-label="Selected object">
+      <div class="title-row">
+        <h3>
+          {kind} {qualified(namespace, name)}
+        </h3>
+        {health ? <State state={health.status} /> : <span class="muted">No health check</span>}
+        {object.created && (
+          <span class="muted">
+            created <Relative time={object.created} />
+          </span>
+        )}
+        <div class="actions">
+          <button class="icon-button" aria-label="Close details" onClick={onClose}>
+            <Icon name="close" />
+          </button>
+        </div>
+      </div>
+      {problem && <p class="message">{problem}</p>}
+      <Command line={shell("kubectl", "describe", kind.toLowerCase() + (group && `.${group}`), name, ...where)} />
+      {container && <Command line={shell("kubectl", "logs", name, ...where, "-c", container.name)} />}
+    </section>
+  );
+}
+
+export function Resources({ subject }: { subject: Subject }) {
+  const tree = useResource<Tree>(apiPath(subject, "tree"));
+  const search = useFilters()("q");
+  const [selected, setSelected] = useState<string>();
+  const root = useMemo(() => tree.data && branchOf(rootOf(tree.data), search), [tree.data, search]);
+  const details = root && selected ? find(root, selected) : undefined;
+  return (
+    <Card title="Resources" count={root && root.size - 1} aside={<Search label="Search by kind, name or health" />}>
+      <Loaded resource={tree} what="the resources">
+        {({ notes }) => (
+          <>
+            {notes.slice(0, NOTES_MAX).map((note, index) => (
+              <p key={index} class="note">
+                <Icon name="info" />
+                <span class="message">{note}</span>
+              </p>
+            ))}
+            {notes.length > NOTES_MAX && (
+              <p class="note">The command below prints {notes.length - NOTES_MAX} more notes.</p>
+            )}
+            {root?.children.length ? (
+              <TreeGraph root={root} selected={selected} onSelect={setSelected} />
+            ) : (
+              <Empty title={search ? "No object matches the search" : "No objects"}>
+                {!search && <p>The objects of the release appear here once its templates are applied.</p>}
+              </Empty>
+            )}
+            {details && <Details object={details.object} onClose={() => setSelected(undefined)} />}
+          </>
+        )}
+      </Loaded>
+      <CliFooter words={["tree", spelled(subject)]} />
+    </Card>
+  );
+}

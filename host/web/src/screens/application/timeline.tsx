@@ -1,0 +1,168 @@
+// Hook runs and the operator's own steps in one list, newest first.
+
+import type { Dump, List, RunSummary, Step } from "../../api/documents";
+import { useResource } from "../../api/resource";
+import { type Subject, apiPath, pageOf, spelled } from "../../api/subject";
+import { CliFooter } from "../../components/command";
+import { Select, Toggle } from "../../components/filters";
+import { Icon } from "../../components/icon";
+import { Card, Empty } from "../../components/layout";
+import { Loaded, Warning } from "../../components/loaded";
+import { Paged } from "../../components/paging";
+import { type Tone, toneOfResult } from "../../components/state";
+import { Clock } from "../../components/time";
+import { count, duration } from "../../format";
+import { useFilters } from "../../router";
+
+const RUNS_MAX = 500;
+
+interface Entry {
+  key: string;
+  started: string;
+  us: number;
+  tone: Tone;
+  title: string;
+  outcome: string;
+  run?: RunSummary;
+  /** Earlier successful runs of the same schedule that this entry stands for. */
+  repeats: number;
+}
+
+function entryOfRun(run: RunSummary): Entry {
+  const effects = [
+    run.operations && count(run.operations, "operation"),
+    run.valuesChanges && count(run.valuesChanges, "value"),
+    run.logLines && count(run.logLines, "log line"),
+    run.attempt > 1 && `attempt ${run.attempt}`,
+  ];
+  const outcome = [run.result, ...effects].filter(Boolean).join(" · ");
+  const tone = toneOfResult(run.result);
+  return {
+    key: `run ${run.run}`,
+    started: run.started,
+    us: run.usage.wallUs,
+    tone,
+    title: run.hook,
+    outcome,
+    run,
+    repeats: 0,
+  };
+}
+
+function entryOfStep({ what, started, ms, outcome, failed }: Step): Entry {
+  return {
+    key: `${started} ${what}`,
+    started,
+    us: ms * 1000,
+    tone: failed ? "bad" : "good",
+    title: what,
+    outcome,
+    repeats: 0,
+  };
+}
+
+/** Keeps frequent schedules from pushing everything else off the page. */
+function withoutRepeats(entries: Entry[]): Entry[] {
+  const newest = new Map<string, Entry>();
+  return entries.filter((entry) => {
+    if (entry.run?.binding !== "schedule" || entry.tone !== "good") {
+      newest.clear();
+      return true;
+    }
+    const first = newest.get(entry.title);
+    if (first) first.repeats++;
+    else newest.set(entry.title, entry);
+    return !first;
+  });
+}
+
+function Line({ subject, entry, longestUs }: { subject: Subject; entry: Entry; longestUs: number }) {
+  const { run } = entry;
+  return (
+    <li class={`${entry.tone} ${run ? "run" : "step"}`}>
+      <Clock time={entry.started} />
+      <span class="marker">
+        <Icon name={entry.tone} />
+      </span>
+      <div class="what">
+        <span class="inline">
+          {run ? (
+            <>
+              <a class="name" href={pageOf(subject, "runs", run.run)}>
+                {run.hook} <span class="muted">#{run.run}</span>
+              </a>
+              <span class="tag">{run.binding}</span>
+            </>
+          ) : (
+            <span class="step-name">{entry.title}</span>
+          )}
+          <span class="muted message">{entry.outcome}</span>
+          {entry.repeats > 0 && (
+            <a href={`${pageOf(subject, "timeline")}?${new URLSearchParams({ hook: entry.title })}`}>
+              and {count(entry.repeats, "earlier run")}
+            </a>
+          )}
+        </span>
+        {run?.message && <p class="message problem">{run.message}</p>}
+      </div>
+      <span class="took">
+        {entry.us ? duration(entry.us) : "< 1 ms"}
+        <span class="bar" style={{ "--share": entry.us / longestUs }} />
+      </span>
+    </li>
+  );
+}
+
+export function Timeline({ subject }: { subject: Subject }) {
+  const filter = useFilters();
+  const [hook, failed] = [filter("hook"), filter("failed")];
+  const query = new URLSearchParams({ tail: `${RUNS_MAX}`, ...(hook && { hook }), ...(failed && { failed: "true" }) });
+  const runs = useResource<List<RunSummary>>(apiPath(subject, `runs?${query}`));
+  const dump = useResource<List<Dump>>(apiPath(subject, "dump"));
+  const state = dump.data?.items[0];
+  const steps = hook ? [] : (state?.steps ?? []).filter((step) => !failed || step.failed);
+  const all = [...steps.map(entryOfStep), ...(runs.data?.items ?? []).map(entryOfRun)]
+    .sort((a, b) => Date.parse(a.started) - Date.parse(b.started))
+    .reverse();
+  const entries = hook ? all : withoutRepeats(all);
+  const hooks = state?.package?.hooks.map((it) => it.name) ?? [];
+
+  return (
+    <Card
+      title="Timeline"
+      aside={
+        <>
+          <Toggle name="failed" label="Only failures" />
+          <Select name="hook" label="Hook" all="All hooks and steps" options={hooks} />
+        </>
+      }
+    >
+      {runs.data && <Warning error={dump.error} title="Cannot load the operator's steps" />}
+      <Loaded resource={runs} what="the hook runs">
+        {() =>
+          entries.length ? (
+            <Paged items={entries}>
+              {(page) => {
+                const longestUs = Math.max(1, ...page.map((entry) => entry.us));
+                return (
+                  <ol class="timeline">
+                    {page.map((entry) => (
+                      <Line key={entry.key} subject={subject} entry={entry} longestUs={longestUs} />
+                    ))}
+                  </ol>
+                );
+              }}
+            </Paged>
+          ) : (
+            <Empty icon="busy" title={hook || failed ? "Nothing matches these filters" : "Nothing has run yet"}>
+              <p>Hook runs, renders and applies appear here as they end. A replica keeps only its own recent ones.</p>
+            </Empty>
+          )
+        }
+      </Loaded>
+      <CliFooter
+        words={["runs", spelled(subject), ...(hook ? ["--hook", hook] : []), ...(failed ? ["--failed"] : [])]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,108 @@
+// The answer of `barbless why`.
+
+import type { Diagnosis, Status } from "../../api/documents";
+import type { Resource } from "../../api/resource";
+import { type Subject, pageOf } from "../../api/subject";
+import { Lines } from "../../components/code";
+import { Command } from "../../components/command";
+import { Icon } from "../../components/icon";
+import { Warning } from "../../components/loaded";
+import { toneOf } from "../../components/state";
+
+function Chain({ subject, links }: { subject: Subject; links: Diagnosis["causes"][number] }) {
+  return (
+    <ol class="chain">
+      {links.map((link, depth) => {
+        const run = /^run (\d+)$/.exec(link.subject)?.[1];
+        return (
+          <li key={depth} style={{ "--depth": depth }}>
+            {run ? <a href={pageOf(subject, "runs", run)}>{link.subject}</a> : <strong>{link.subject}</strong>}{" "}
+            <span class="message">{link.message}</span>
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+function Findings({ subject, diagnosis }: { subject: Subject; diagnosis: Diagnosis }) {
+  const { causes, log, events, tip, next } = diagnosis;
+  if (!causes.length && !tip && !next.length) return null;
+  return (
+    <div class="why-body">
+      {(causes.length > 0 || tip) && (
+        <div class="stack">
+          {causes.length > 0 && (
+            <div>
+              <h3 class="label">Cause</h3>
+              {causes.map((links, index) => (
+                <Chain key={index} subject={subject} links={links} />
+              ))}
+            </div>
+          )}
+          {log.length > 0 && (
+            <div>
+              <h3 class="label">Last lines of the container</h3>
+              <Lines lines={log} />
+            </div>
+          )}
+          {events.length > 0 && (
+            <div>
+              <h3 class="label">Events</h3>
+              {events.map((event, index) => (
+                <p key={index} class="message muted">
+                  {event}
+                </p>
+              ))}
+            </div>
+          )}
+          {tip && (
+            <div>
+              <h3 class="label">Help</h3>
+              <p class="message">{tip}</p>
+            </div>
+          )}
+        </div>
+      )}
+      {next.length > 0 && (
+        <div>
+          <h3 class="label">Next</h3>
+          {next.map(({ command, purpose }) => (
+            <div key={command} class="suggestion">
+              <p class="muted">{purpose}</p>
+              <Command line={command} />
+            </div>
+          ))}
+        </div>
+      )}
+    </div>
+  );
+}
+
+export function Why({ subject, status, why }: { subject: Subject; status: Status; why: Resource<Diagnosis> }) {
+  // The diagnosis is slower and is polled less often. One for another state would contradict the header.
+  const diagnosis = why.data?.state === status.state ? why.data : undefined;
+  const isReady = status.state === "Ready";
+  const hasCauses = Boolean(diagnosis?.causes.length);
+  const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
+  const ready = hasCauses ? "Ready, but something needs attention" : diagnosis ? "Ready. No problems found." : "Ready.";
+  return (
+    <section class={`card why ${tone}`} aria-label="Diagnosis">
+      <div class="why-header">
+        <Icon name={tone} />
+        <div class="grow">
+          <h2>{isReady ? ready : `Why it is ${status.state}`}</h2>
+          {status.message && <p class="message">{status.message}</p>}
+          {diagnosis?.notes.map((note, index) => (
+            <p key={index} class="message muted">
+              {note}
+            </p>
+          ))}
+        </div>
+        {!diagnosis && !why.error && <span class="spinner" role="img" aria-label="Looking for causes" />}
+      </div>
+      <Warning error={why.error} title="Cannot look for causes" />
+      {diagnosis && (!isReady || hasCauses) && <Findings subject={subject} diagnosis={diagnosis} />}
+    </section>
+  );
+}
