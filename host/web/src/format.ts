@@ -23,7 +23,13 @@ export function age(seconds: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }
 
-export const yaml = (value: unknown) => stringify(value, { lineWidth: 0, aliasDuplicateObjects: false });
+export function yaml(value: unknown): string {
+  // The server sorts keys, and a Kubernetes object reads better with its identity first.
+  if (typeof value === "object" && value !== null && "apiVersion" in value) {
+    value = { apiVersion: undefined, kind: undefined, metadata: undefined, ...(value as object) };
+  }
+  return stringify(value, { lineWidth: 0, aliasDuplicateObjects: false });
+}
 
 export const qualified = (namespace: string | null | undefined, name: string) =>
   namespace ? `${namespace}/${name}` : name;

@@ -26,7 +26,17 @@ export function Command({ line }: { line: string }) {
 
   return (
     <div class="command">
-      <code ref={code}>{line}</code>
+      <code ref={code}>
+        {line.split(/( )/).map((word, index) =>
+          word.startsWith("-") ? (
+            <span key={index} class="flag">
+              {word}
+            </span>
+          ) : (
+            word
+          ),
+        )}
+      </code>
       <button
         type="button"
         class="icon-button"
@@ -45,6 +55,12 @@ export function Cli({ words }: { words: (string | number)[] }) {
   const { flags, replayFlags } = useSession();
   const readsRuns = ["runs", "logs", "replay"].includes(`${words[0]}`);
   return <Command line={shell("barbless", ...words) + (readsRuns ? replayFlags : flags)} />;
+}
+
+/** A `kubectl` command for the same cluster. kubectl has none of the flags that locate the operator. */
+export function Kubectl({ words }: { words: string[] }) {
+  const flags = useSession().flags.replace(/ --operator-[a-z-]+ \S+/g, "");
+  return <Command line={shell("kubectl", ...words) + flags} />;
 }
 
 /** The command that prints what a card shows. */

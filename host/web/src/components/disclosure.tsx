@@ -15,7 +15,7 @@ export function Disclosure({ summary, initiallyOpen = false, children }: Props) 
     <div class="disclosure">
       <button class="summary" aria-expanded={open} onClick={() => setOpen(!open)}>
         <Icon name={open ? "down" : "right"} />
-        {summary}
+        {typeof summary === "string" ? <span class="grow">{summary}</span> : summary}
       </button>
       {open && children}
     </div>

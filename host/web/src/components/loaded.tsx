@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import type { ApiError } from "../api/client";
 import { type Resource, refreshAll } from "../api/resource";
 import { Empty, Notice } from "./layout";
+import { Prose } from "./prose";
 
 function advice(error: ApiError): string {
   if (error.isDisconnected) return "Check that barbless ui or barbless dev is still running.";
@@ -19,7 +20,7 @@ function Explanation({ error }: { error: ApiError }) {
       <p class="message">
         <code>{error.reason}</code> {error.message}
       </p>
-      {error.hint && <p class="message">{error.hint}</p>}
+      {error.hint && <Prose text={error.hint} />}
       {(error.isForbidden || !error.hint) && advice(error) && <p>{advice(error)}</p>}
     </>
   );

@@ -4,14 +4,14 @@ import { useMemo, useState } from "preact/hooks";
 import type { Tree, TreeObject } from "../../api/documents";
 import { useResource } from "../../api/resource";
 import { type Subject, apiPath, spelled } from "../../api/subject";
-import { CliFooter, Command } from "../../components/command";
+import { CliFooter, Kubectl } from "../../components/command";
 import { Search } from "../../components/filters";
 import { Icon } from "../../components/icon";
 import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
 import { State } from "../../components/state";
 import { Relative } from "../../components/time";
-import { qualified, shell } from "../../format";
+import { qualified } from "../../format";
 import { useFilters } from "../../router";
 import { TreeGraph } from "./tree";
 import { type Branch, branchOf } from "./tree-layout";
@@ -55,8 +55,8 @@ function Details({ object, onClose }: { object: TreeObject; onClose: () => void 
         </div>
       </div>
       {problem && <p class="message">{problem}</p>}
-      <Command line={shell("kubectl", "describe", kind.toLowerCase() + (group && `.${group}`), name, ...where)} />
-      {container && <Command line={shell("kubectl", "logs", name, ...where, "-c", container.name)} />}
+      <Kubectl words={["describe", kind.toLowerCase() + (group && `.${group}`), name, ...where]} />
+      {container && <Kubectl words={["logs", name, ...where, "-c", container.name]} />}
     </section>
   );
 }
@@ -68,7 +68,7 @@ export function Resources({ subject }: { subject: Subject }) {
   const root = useMemo(() => tree.data && branchOf(rootOf(tree.data), search), [tree.data, search]);
   const details = root && selected ? find(root, selected) : undefined;
   return (
-    <Card title="Resources" count={root && root.size - 1} aside={<Search label="Search by kind, name or health" />}>
+    <Card title="Resources" count={root && root.size - 1} aside={<Search label="Kind, name or health" />}>
       <Loaded resource={tree} what="the resources">
         {({ notes }) => (
           <>
@@ -82,13 +82,15 @@ export function Resources({ subject }: { subject: Subject }) {
               <p class="note">The command below prints {notes.length - NOTES_MAX} more notes.</p>
             )}
             {root?.children.length ? (
-              <TreeGraph root={root} selected={selected} onSelect={setSelected} />
+              <div>
+                <TreeGraph root={root} selected={selected} onSelect={setSelected} />
+                {details && <Details object={details.object} onClose={() => setSelected(undefined)} />}
+              </div>
             ) : (
               <Empty title={search ? "No object matches the search" : "No objects"}>
                 {!search && <p>The objects of the release appear here once its templates are applied.</p>}
               </Empty>
             )}
-            {details && <Details object={details.object} onClose={() => setSelected(undefined)} />}
           </>
         )}
       </Loaded>

@@ -14,7 +14,7 @@ import { Relative } from "../../components/time";
 import { count } from "../../format";
 import { setFilters, useFilters } from "../../router";
 
-/** With more changed objects than this, their diffs start closed. */
+/** With more changes than this, only the first diff starts open. */
 const OPEN_MAX = 10;
 
 function Changes({ subject, revision }: { subject: Subject; revision: Revision }) {
@@ -40,7 +40,7 @@ function Changes({ subject, revision }: { subject: Subject; revision: Revision }
                 shown.map(({ object, before, after }, index) => (
                   <Disclosure
                     key={`${index} ${object}`}
-                    initiallyOpen={changes.length <= OPEN_MAX}
+                    initiallyOpen={index === 0 || (changes.length <= OPEN_MAX && before != null && after != null)}
                     summary={
                       <>
                         <code class="grow">{object}</code>

@@ -61,6 +61,9 @@ function entryOfStep({ what, started, ms, outcome, failed }: Step): Entry {
   };
 }
 
+/** Orders entries that started in the same millisecond: a step that outlasted it must have been the last. */
+const rank = (entry: Entry) => (entry.run ? 1 : entry.us ? 2 : 0);
+
 /** Keeps frequent schedules from pushing everything else off the page. */
 function withoutRepeats(entries: Entry[]): Entry[] {
   const newest = new Map<string, Entry>();
@@ -96,7 +99,7 @@ function Line({ subject, entry, longestUs }: { subject: Subject; entry: Entry; l
           ) : (
             <span class="step-name">{entry.title}</span>
           )}
-          <span class="muted message">{entry.outcome}</span>
+          {entry.outcome !== "done" && <span class="muted message">{entry.outcome}</span>}
           {entry.repeats > 0 && (
             <a href={`${pageOf(subject, "timeline")}?${new URLSearchParams({ hook: entry.title })}`}>
               and {count(entry.repeats, "earlier run")}
@@ -121,8 +124,9 @@ export function Timeline({ subject }: { subject: Subject }) {
   const dump = useResource<List<Dump>>(apiPath(subject, "dump"));
   const state = dump.data?.items[0];
   const steps = hook ? [] : (state?.steps ?? []).filter((step) => !failed || step.failed);
-  const all = [...steps.map(entryOfStep), ...(runs.data?.items ?? []).map(entryOfRun)]
-    .sort((a, b) => Date.parse(a.started) - Date.parse(b.started))
+
+  const all = [...(runs.data?.items ?? []).map(entryOfRun), ...steps.map(entryOfStep)]
+    .sort((a, b) => Date.parse(a.started) - Date.parse(b.started) || rank(a) - rank(b))
     .reverse();
   const entries = hook ? all : withoutRepeats(all);
   const hooks = state?.package?.hooks.map((it) => it.name) ?? [];

@@ -1,6 +1,6 @@
 // Draws a resource tree. The keys follow https://www.w3.org/WAI/ARIA/apg/patterns/treeview/.
 
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Icon } from "../../components/icon";
 import { toneOf } from "../../components/state";
 import { number } from "../../format";
@@ -17,7 +17,9 @@ function NodeContent({ node, onToggle }: { node: Placed; onToggle: () => void })
           {kind}
           {health && ` · ${health.status}`}
         </span>{" "}
-        <strong>{name}</strong>
+        <strong>
+          <bdi>{name}</bdi>
+        </strong>
       </span>
       {node.expanded !== undefined && (
         <span
@@ -50,6 +52,11 @@ export function TreeGraph({
   const list = useRef<HTMLDivElement>(null);
   const nodes = useMemo(() => layOut(root, view), [root, view]);
   const tabStop = nodes.some((node) => node.id === focused) ? focused : root.id;
+
+  // The details panel may have opened over the node.
+  useLayoutEffect(() => {
+    list.current?.querySelector("[aria-selected=true]")?.scrollIntoView({ block: "nearest" });
+  }, [selected]);
 
   const focus = (index: number) => (list.current?.children[index] as HTMLElement | undefined)?.focus();
   const toggle = (node: Placed) => setView({ ...view, expanded: { ...view.expanded, [node.id]: !node.expanded } });

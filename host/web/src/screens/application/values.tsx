@@ -39,11 +39,8 @@ function leavesOf(subject: Subject, dump: Dump): Leaf[] {
     for (const [key, item] of entries) {
       const path = Array.isArray(value) ? `${leaf.path}[${key}]` : leaf.path ? `${leaf.path}.${key}` : key;
       const below = `${pointer}/${key.replaceAll("~", "~0").replaceAll("/", "~1")}`;
-      // A module's values have one section for itself and one for the global values. Its settings are the former.
-      const isSection = subject.namespace === null && !pointer;
-      if (isSection && key === "global" && subject.name !== "global")
-        visit(item, undefined, below, { path, hook, source: "Global values" });
-      else visit(item, isSection ? given : child(given, key), below, { path, hook, source: leaf.source });
+      const source = subject.namespace === null && below === "/global" ? "Global values" : leaf.source;
+      visit(item, child(given, key), below, { path, hook, source });
     }
   }
 

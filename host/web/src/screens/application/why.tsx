@@ -1,5 +1,6 @@
 // The answer of `barbless why`.
 
+import { useState } from "preact/hooks";
 import type { Diagnosis, Status } from "../../api/documents";
 import type { Resource } from "../../api/resource";
 import { type Subject, pageOf } from "../../api/subject";
@@ -7,6 +8,7 @@ import { Lines } from "../../components/code";
 import { Command } from "../../components/command";
 import { Icon } from "../../components/icon";
 import { Warning } from "../../components/loaded";
+import { Prose } from "../../components/prose";
 import { toneOf } from "../../components/state";
 
 function Chain({ subject, links }: { subject: Subject; links: Diagnosis["causes"][number] }) {
@@ -27,7 +29,7 @@ function Chain({ subject, links }: { subject: Subject; links: Diagnosis["causes"
 
 function Findings({ subject, diagnosis }: { subject: Subject; diagnosis: Diagnosis }) {
   const { causes, log, events, tip, next } = diagnosis;
-  if (!causes.length && !tip && !next.length) return null;
+
   return (
     <div class="why-body">
       {(causes.length > 0 || tip) && (
@@ -59,7 +61,7 @@ function Findings({ subject, diagnosis }: { subject: Subject; diagnosis: Diagnos
           {tip && (
             <div>
               <h3 class="label">Help</h3>
-              <p class="message">{tip}</p>
+              <Prose text={tip} />
             </div>
           )}
         </div>
@@ -84,6 +86,8 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
   const diagnosis = why.data?.state === status.state ? why.data : undefined;
   const isReady = status.state === "Ready";
   const hasCauses = Boolean(diagnosis?.causes.length);
+  const hasFindings = hasCauses || (!isReady && Boolean(diagnosis?.tip || diagnosis?.next.length));
+  const [open, setOpen] = useState(true);
   const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
   const ready = hasCauses ? "Ready, but something needs attention" : diagnosis ? "Ready. No problems found." : "Ready.";
   return (
@@ -100,9 +104,20 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
           ))}
         </div>
         {!diagnosis && !why.error && <span class="spinner" role="img" aria-label="Looking for causes" />}
+        {hasFindings && (
+          <button
+            class="icon-button"
+            aria-label="Causes and next steps"
+            title={open ? "Collapse" : "Expand"}
+            aria-expanded={open}
+            onClick={() => setOpen(!open)}
+          >
+            <Icon name={open ? "down" : "right"} />
+          </button>
+        )}
       </div>
       <Warning error={why.error} title="Cannot look for causes" />
-      {diagnosis && (!isReady || hasCauses) && <Findings subject={subject} diagnosis={diagnosis} />}
+      {diagnosis && hasFindings && open && <Findings subject={subject} diagnosis={diagnosis} />}
     </section>
   );
 }

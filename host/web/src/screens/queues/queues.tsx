@@ -9,9 +9,12 @@ import { Icon } from "../../components/icon";
 import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
 import { Truncated } from "../../components/paging";
+import { Prose } from "../../components/prose";
 import { State } from "../../components/state";
 import { age, count, matches } from "../../format";
 import { useFilters } from "../../router";
+
+const APPROVAL_REASONS = ["AwaitingApproval", "ApprovalRequired"];
 
 /** A retry, or with `hook` a skip. */
 interface Intent {
@@ -20,6 +23,12 @@ interface Intent {
 }
 
 const urgency = (queue: Queue) => (queue.tasks.some((task) => task.failures) ? 0 : queue.length ? 1 : 2);
+
+/** Whose task it is, in a queue that all modules share. */
+function moduleOf({ name, detail }: Task): Subject | undefined {
+  if (name.startsWith("GlobalHook")) return { namespace: null, name: "global" };
+  return /^Module(Run|Delete|Ensure)/.test(name) ? { namespace: null, name: detail } : undefined;
+}
 
 function TaskRow({ task, owner, onAct }: { task: Task; owner?: Subject; onAct: (intent: Intent) => void }) {
   const { hook, error } = task;
@@ -40,14 +49,19 @@ function TaskRow({ task, owner, onAct }: { task: Task; owner?: Subject; onAct: (
           <span class="muted">{facts.filter(Boolean).join(" · ")}</span>
         </span>
         {error && (
-          <p class="message problem">
-            {error.reason}: {error.message}
+          <p class="message">
+            <span class="problem">{error.reason}:</span> {error.message}
           </p>
         )}
-        {error?.hint && <p class="message muted">{error.hint}</p>}
+        {error?.hint && <Prose muted text={error.hint} />}
       </div>
       {owner && task.failures > 0 && (
         <div class="actions">
+          {error && APPROVAL_REASONS.includes(error.reason) && (
+            <a class="button small" href={pageOf(owner, "review")}>
+              Review
+            </a>
+          )}
           <button class="button small" onClick={() => onAct({ subject: owner })}>
             <Icon name="retry" />
             Retry…
@@ -85,7 +99,7 @@ function QueueGroup({ queue, onAct }: { queue: Queue; onAct: (intent: Intent) =>
           {(tasks) => (
             <ul class="rows">
               {tasks.map((task, index) => (
-                <TaskRow key={index} task={task} owner={owner} onAct={onAct} />
+                <TaskRow key={index} task={task} owner={owner ?? moduleOf(task)} onAct={onAct} />
               ))}
             </ul>
           )}

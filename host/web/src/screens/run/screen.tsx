@@ -6,6 +6,7 @@ import { type Subject, apiPath, pageOf, spelled } from "../../api/subject";
 import { Lines } from "../../components/code";
 import { Card, Facts, Notice, PageHeader } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
+import { Prose } from "../../components/prose";
 import { State, toneOfResult } from "../../components/state";
 import { Clock, Relative } from "../../components/time";
 import { duration } from "../../format";
@@ -50,7 +51,7 @@ function Details({ subject, run }: { subject: Subject; run: Run }) {
       {run.message && (
         <Notice tone={tone} title={tone === "bad" ? "The run failed" : "The run did not finish"}>
           <p class="message">{run.message}</p>
-          {run.hint && <p class="message">{run.hint}</p>}
+          {run.hint && <Prose text={run.hint} />}
         </Notice>
       )}
       <div class="columns">
