@@ -1,0 +1,3 @@
+type: object
+properties:
+  objects: {type: integer, default: 100}

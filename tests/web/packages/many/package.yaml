@@ -1,0 +1,3 @@
+type: Application
+name: many
+version: 0.1.0

@@ -1,0 +1,3 @@
+type: Application
+name: store
+version: 1.0.0

@@ -1,0 +1,3 @@
+type: object
+properties:
+  persistent: {type: boolean, default: true}

@@ -1,0 +1,3 @@
+type: Application
+name: vault
+version: 0.1.0
