@@ -7,6 +7,7 @@
 //! page are written under one name.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Included};
 
 use crate::limits::{METRIC_SERIES_PER_APPLICATION, METRIC_SERIES_PER_HOOK};
 use crate::operation::OperationResult;
@@ -217,20 +218,21 @@ impl Metrics {
 
     /// A package came into force that has these hooks: what others measured is over.
     pub fn keep_hooks(&mut self, application: &str, hooks: &BTreeSet<String>) {
-        self.hooks.retain(|key| key.application != application || hooks.contains(&key.hook));
-        for series in self.host.values_mut() {
-            series.retain(|labels, _| {
-                label(labels, "application") != Some(application)
-                    || label(labels, "hook").is_none_or(|hook| hooks.contains(hook))
-            });
-        }
+        self.hooks.retain(application, |_, key, _| hooks.contains(&key.hook));
+        self.retain_host(application, |labels| label(labels, "hook").is_none_or(|hook| hooks.contains(hook)));
     }
 
     /// The application is gone.
     pub fn forget(&mut self, application: &str) {
-        self.hooks.retain(|key| key.application != application);
+        self.hooks.retain(application, |_, _, _| false);
+        self.retain_host(application, |_| false);
+    }
+
+    /// Visits only the series of one application, which is always the first label.
+    fn retain_host(&mut self, application: &str, keep: impl Fn(&Labels) -> bool) {
+        let [first, end] = [application.to_owned(), successor(application)].map(|it| vec![("application", it)]);
         for series in self.host.values_mut() {
-            series.retain(|labels, _| label(labels, "application") != Some(application));
+            series.extract_if(first.clone()..end.clone(), |labels, _| !keep(labels)).for_each(drop);
         }
     }
 
@@ -251,6 +253,11 @@ impl Metrics {
             (name.as_str(), family.kind, series)
         })
     }
+}
+
+/// The first string that sorts after this one.
+fn successor(text: &str) -> String {
+    format!("{text}\0")
 }
 
 fn label<'a>(labels: &'a Labels, name: &str) -> Option<&'a str> {
@@ -329,8 +336,8 @@ impl HookMetrics {
         let written = BTreeSet::from_iter(samples.iter().map(|(name, key, _)| (name.as_str(), key)));
         // First, so that the series which end leave room for new ones.
         if self.counts.get(application).is_some_and(|hooks| hooks.contains_key(hook)) {
-            self.retain_series(|name, key, series| match series.group.as_deref() {
-                _ if key.application != application || key.hook != hook => true,
+            self.retain(application, |name, key, series| match series.group.as_deref() {
+                _ if key.hook != hook => true,
                 Some(group) if expired.contains(group) => false,
                 Some(group) => !groups.contains(group) || written.contains(&(name, key)),
                 None => series.value.kind() != MetricKind::Gauge || written.contains(&(name, key)),
@@ -389,29 +396,28 @@ impl HookMetrics {
         }))
     }
 
-    fn retain(&mut self, keep: impl Fn(&Key) -> bool) {
-        self.retain_series(|_, key, _| keep(key));
-    }
-
-    fn retain_series(&mut self, keep: impl Fn(&str, &Key, &Series) -> bool) {
-        let counts = &mut self.counts;
+    /// Visits only the series of one application: this is called for every run.
+    fn retain(&mut self, application: &str, keep: impl Fn(&str, &Key, &Series) -> bool) {
+        let Some(counts) = self.counts.get_mut(application) else { return };
+        let [first, end] = [application.to_owned(), successor(application)].map(|application| Key {
+            application,
+            hook: String::new(),
+            own: Vec::new(),
+        });
         self.families.retain(|name, family| {
-            family.series.retain(|key, series| {
-                let stays = keep(name, key, series);
-                let hooks = counts.get_mut(&key.application).filter(|_| !stays);
-                if let Some(count) = hooks.and_then(|hooks| hooks.get_mut(&key.hook)) {
-                    *count = count.saturating_sub(1);
-                }
-                stays
-            });
+            for (key, _) in family.series.extract_if((Included(&first), Excluded(&end)), |key, it| !keep(name, key, it))
+            {
+                counts.entry(key.hook).and_modify(|count| *count = count.saturating_sub(1));
+            }
+            if family.series.is_empty() {
+                lines_of(name, family.kind).iter().for_each(|line| drop(self.names.remove(line)));
+            }
             !family.series.is_empty()
         });
-        counts.retain(|_, hooks| {
-            hooks.retain(|_, count| *count > 0);
-            !hooks.is_empty()
-        });
-        let families = &self.families;
-        self.names.retain(|_, family| families.contains_key(family));
+        counts.retain(|_, count| *count > 0);
+        if counts.is_empty() {
+            self.counts.remove(application);
+        }
     }
 }
 

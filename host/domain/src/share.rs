@@ -137,7 +137,13 @@ impl FairPool {
 
     /// Serves the next waiter that may have what it wants. Call it until it returns `None`, after anything was given back.
     pub fn grant(&mut self) -> Option<Holder> {
-        if self.used >= self.capacity && self.sharing != Sharing::HeadroomWithProgress {
+        // Spares a visit to every waiting namespace while the pool is full.
+        let least_free = match self.sharing {
+            Sharing::HeadroomWithProgress => 0,
+            Sharing::RoundRobin => 1,
+            Sharing::Headroom => 2,
+        };
+        if self.capacity.saturating_sub(self.used) < least_free {
             return None;
         }
         // Only there can a later waiter of a namespace be allowed when the first is not.

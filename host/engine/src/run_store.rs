@@ -3,7 +3,7 @@
 //! The state of record is the cluster; losing the ring loses history and nothing else. So a record that cannot be
 //! written is reported and the run it describes counts all the same, and no run waits for the disk: a thread writes.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,16 +13,18 @@ use std::thread::JoinHandle;
 
 use barbless_domain::error::is_out_of_space;
 use barbless_domain::external::Exchange;
-use barbless_domain::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
+use barbless_domain::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES};
 use barbless_domain::package::Package;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
 
 use disk::{Disk, Job, NewRecord};
+use rings::{Kept, Ring, State};
 
 mod archive;
 mod disk;
 mod recording;
+mod rings;
 pub mod shown;
 
 pub use archive::Archive;
@@ -36,16 +38,8 @@ const UNWRITTEN: usize = 1024;
 const UNWRITTEN_INPUTS: usize = 64;
 /// Records written at once.
 const BATCH: usize = 64;
-/// Bytes of the records of one application, as JSON text: a few of the largest records, or all of ordinary ones.
-const RING_BYTES: usize = 32 * 1024 * 1024;
-/// Bytes of the records of all applications; beyond that the oldest of those that have most goes (within a factor of
-/// two), so that one that runs all the time does not wipe out the history of the others.
-const ALL_BYTES: usize = 256 * 1024 * 1024;
 /// Bytes of the input of one run that are kept in memory, where there is no disk.
 const MEMORY_INPUT_BYTES: usize = 256 * 1024;
-/// Applications that are gone whose records are kept: enough to look into what went wrong today, few enough that a host
-/// on which applications come and go does not gather them for ever.
-const RETIRED: usize = 16;
 
 /// Why records cannot be kept on disk.
 #[derive(Debug, thiserror::Error)]
@@ -187,110 +181,6 @@ impl Drop for Writer {
         {
             tracing::error!("the thread that writes run records panicked: this is a bug in Barbless");
         }
-    }
-}
-
-#[derive(Debug, Default)]
-struct State {
-    last_id: u64,
-    /// In place of [`ALL_BYTES`].
-    bytes_max: Option<usize>,
-    bytes: usize,
-    rings: BTreeMap<String, Ring>,
-    /// Applications that are gone, those longest first.
-    retired: VecDeque<String>,
-}
-
-#[derive(Debug, Default)]
-struct Ring {
-    bytes: usize,
-    records: VecDeque<Kept>,
-}
-
-#[derive(Debug)]
-struct Kept {
-    record: Arc<RunRecord>,
-    /// Where there is no disk, and it is small.
-    input: Option<Arc<RunInput>>,
-    bytes: usize,
-}
-
-impl State {
-    fn next_id(&mut self) -> u64 {
-        self.last_id = self.last_id.saturating_add(1);
-        self.last_id
-    }
-
-    /// Drops what there is of an application that is gone once too many others are gone too; says what went.
-    fn retire(&mut self, application: &str) -> Vec<(String, u64)> {
-        self.retired.retain(|it| it != application);
-        if self.rings.contains_key(application) {
-            self.retired.push_back(application.to_owned());
-        }
-        let mut dropped = Vec::new();
-        while self.retired.len() > RETIRED {
-            let Some(name) = self.retired.pop_front() else { break };
-            while let Some(record) = self.drop_oldest_of(&name) {
-                dropped.push(record);
-            }
-        }
-        dropped
-    }
-
-    /// Keeps a record of so many bytes; says which had to go for it.
-    fn keep(&mut self, kept: Kept) -> Vec<(String, u64)> {
-        let (application, id, bytes) = (kept.record.application.clone(), kept.record.id, kept.bytes);
-        // Webhook runs come by the thousand. They are counted apart, and so are those among them that failed.
-        let class_of = |record: &RunRecord| record.is_of_webhook().then(|| record.end.is_ok());
-        let class = class_of(&kept.record);
-        self.retired.retain(|it| *it != application);
-        let ring = self.rings.entry(application.clone()).or_default();
-        // Two runs that end at once may come here in another order than that of their ids.
-        let at = ring.records.iter().rposition(|other| other.record.id < id).map_or(0, |before| before + 1);
-        ring.records.insert(at, kept);
-        ring.bytes += bytes;
-        self.bytes += bytes;
-        let alike = |it: &Kept| class_of(&it.record) == class;
-        let mut dropped = Vec::new();
-        if ring.records.iter().filter(|it| alike(it)).count() > class.map_or(RUN_RECORDS, |_| WEBHOOK_RECORDS) {
-            dropped.extend(self.drop_first(&application, alike).filter(|_| class.is_none()));
-        }
-        // The newest stays, whatever its size: the output of a run is bounded.
-        while self.rings.get(&application).is_some_and(|it| it.bytes > RING_BYTES && it.records.len() > 1) {
-            dropped.extend(self.drop_oldest_of(&application));
-        }
-        while self.bytes > self.bytes_max.unwrap_or(ALL_BYTES) {
-            let oldest = |ring: &Ring| ring.records.front().map_or(u64::MAX, |kept| kept.record.id);
-            let Some(name) = self
-                .rings
-                .iter()
-                .min_by_key(|(_, ring)| (std::cmp::Reverse(ring.bytes.checked_ilog2()), oldest(ring)))
-                .map(|(name, _)| name.clone())
-            else {
-                break;
-            };
-            dropped.extend(self.drop_oldest_of(&name));
-        }
-        dropped
-    }
-
-    /// Those of webhooks go first.
-    fn drop_oldest_of(&mut self, application: &str) -> Option<(String, u64)> {
-        self.drop_first(application, |it| it.record.is_of_webhook()).or_else(|| self.drop_first(application, |_| true))
-    }
-
-    fn drop_first(&mut self, application: &str, which: impl Fn(&Kept) -> bool) -> Option<(String, u64)> {
-        let ring = self.rings.get_mut(application)?;
-        let oldest = ring.records.remove(ring.records.iter().position(which)?);
-        if let Some(Kept { bytes, .. }) = &oldest {
-            ring.bytes -= bytes;
-            self.bytes -= bytes;
-        }
-        if ring.records.is_empty() {
-            self.rings.remove(application);
-            self.retired.retain(|it| it != application);
-        }
-        oldest.map(|kept| (kept.record.application.clone(), kept.record.id))
     }
 }
 

@@ -92,7 +92,7 @@ fn no_name_is_written_by_two_metrics() {
         let second = measured(second.0, second.1, 1.0, &[]);
         assert_eq!(metrics.take("demo.b", "p", "h", std::slice::from_ref(&second)), 1, "{first:?}");
         // Once the first is gone, its name is free.
-        metrics.retain(|key| key.application != "demo.a");
+        metrics.retain("demo.a", |_, _, _| false);
         assert_eq!(metrics.take("demo.b", "p", "h", std::slice::from_ref(&second)), 0, "{first:?}");
     }
 }
@@ -114,7 +114,7 @@ fn the_number_of_series_is_bounded_for_a_hook_and_for_an_application() {
     assert_eq!(shown(&metrics).len(), METRIC_SERIES_PER_APPLICATION);
     // Another application has its own.
     assert_eq!(metrics.take("demo.b", "p", "h", &series(0)), 0);
-    metrics.retain(|key| key.application == "demo.b");
+    metrics.retain("demo.a", |_, _, _| false);
     assert_eq!((shown(&metrics).len(), metrics.counts.len()), (60, 1));
     assert_eq!(metrics.take("demo.a", "p", "h", &series(2)), 0, "what is gone makes room");
 }

@@ -1,7 +1,8 @@
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::limits::RECORD_INPUT_BYTES;
+use barbless_domain::limits::{RECORD_INPUT_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::package::PackageSource;
 use barbless_domain::run::{
     InputOutline, Instance, LogLevel, LogLine, RunEnd, Snapshot, SnapshotItem, SnapshotOutline, Usage,
@@ -9,6 +10,7 @@ use barbless_domain::run::{
 use barbless_domain::values;
 use serde_json::json;
 
+use super::rings::{ALL_BYTES, RETIRED, RING_BYTES};
 use super::*;
 
 fn instance() -> Instance {
