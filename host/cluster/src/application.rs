@@ -307,7 +307,10 @@ impl Cluster {
     /// If the API server refuses or does not answer, or the object cannot be read.
     pub async fn application(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
         match self.get(&reference(id)).await? {
-            Some(object) => seen(id, &object).map(Some),
+            Some(object) => {
+                self.inner.recent.put(&reference(id), &object);
+                seen(id, &object).map(Some)
+            }
             None => Ok(None),
         }
     }
@@ -501,7 +504,7 @@ impl Cluster {
         .await
     }
 
-    /// Writes what `make` makes of the live Application, again and again until nobody has changed it meanwhile. Says whether
+    /// Writes what `make` makes of the metadata and status of the live Application, and retries on conflicts. Says whether
     /// it made anything; nothing if there is no such Application.
     async fn write_over(
         &self,
@@ -513,12 +516,16 @@ impl Cluster {
         let mut pause = CONFLICT_PAUSE;
         let mut action = "patch";
         let mut in_doubt = false;
-        for _ in 0..CONFLICT_RETRIES {
-            let Some(live) = self.get_in(&at).await? else { return Ok(None) };
-            if self.application_uid.as_deref().is_some_and(|uid| metadata(&live, "uid") != Some(uid)) {
-                return Ok(None);
-            }
+        let is_other =
+            |live: &Value| self.application_uid.as_deref().is_some_and(|uid| metadata(live, "uid") != Some(uid));
+        let mut recent = self.inner.recent.take(target).filter(|it| !is_other(it));
+        for _ in 0..CONFLICT_RETRIES + u32::from(recent.is_some()) {
+            let is_read = recent.is_none();
+            let live = if is_read { self.get_in(&at).await? } else { recent.take() };
+            let Some(live) = live.filter(|it| !is_other(it)) else { return Ok(None) };
             let written = match make(&live)? {
+                // Only a write shows whether a copy is current.
+                None if !is_read => continue,
                 // An attempt that was not answered may have done it.
                 None => return Ok(Some(in_doubt)),
                 Some(Write::Metadata(patch)) => self.merge_in(&at, MANAGER, &patch).await,
@@ -529,11 +536,16 @@ impl Cluster {
                 }
             };
             match written {
-                Ok(_) => return Ok(Some(true)),
+                Ok(object) => {
+                    self.inner.recent.put(target, &object);
+                    return Ok(Some(true));
+                }
                 Err(error) if error.is_lost_race() => {
                     in_doubt |= error.is_in_doubt();
-                    tokio::time::sleep(pause).await;
-                    pause *= 2;
+                    if is_read {
+                        tokio::time::sleep(pause).await;
+                        pause *= 2;
+                    }
                 }
                 Err(error) if error.is_not_found() => return Ok(None),
                 Err(error) => return Err(error),

@@ -28,6 +28,7 @@ mod limits;
 mod module;
 mod perform;
 mod preview;
+mod recent;
 mod record;
 mod release;
 mod request;
@@ -94,6 +95,7 @@ struct Inner {
     patience: watch::WatchTimeouts,
     discovery: discovery::Discovery,
     hubs: watch::Hubs,
+    recent: recent::Recent,
 }
 
 impl Cluster {
@@ -117,6 +119,7 @@ impl Cluster {
                 patience,
                 discovery: discovery::Discovery::default(),
                 hubs: watch::Hubs::default(),
+                recent: recent::Recent::default(),
             }),
         }
     }

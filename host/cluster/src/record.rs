@@ -670,6 +670,9 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn supersede(&self, record: &Record, now: Timestamp) -> Result<(), RecordError> {
+        if record.revision == 1 {
+            return Ok(());
+        }
         let labels = format!("{},status=deployed", store::ours(&record.application));
         for old in self.stored_releases(&record.application, &labels).await? {
             if old.revision < record.revision
