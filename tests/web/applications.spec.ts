@@ -29,6 +29,24 @@ test("filters are kept in the URL", async ({ page, cluster, ui }) => {
   await expect(page.getByRole("link", { name: waiting, exact: true })).toBeVisible();
 });
 
+test("a long list has pages, with what has failed first", async ({ page, ui }) => {
+  const items = Array.from({ length: 120 }, (_, index) => ({
+    namespace: "shop",
+    name: `app-${100 + index}`,
+    state: index === 77 ? "Failed" : "Ready",
+  }));
+  await page.route("**/api/v1/applications", (route) => route.fulfill({ json: { items } }));
+  await open(page, ui);
+  const names = page.locator("tbody a.name");
+  await expect(names).toHaveCount(50);
+  await expect(names.first()).toHaveText("shop/app-177");
+  await page.getByRole("button", { name: "Next" }).click();
+  await expect(page).toHaveURL(/page=2/);
+  await expect(names.first()).toHaveText("shop/app-149");
+  await page.getByRole("searchbox").fill("app-219");
+  await expect(names).toHaveText(["shop/app-219"]);
+});
+
 test("a large tree is shown in parts, with what is unhealthy first", async ({ page, cluster, ui }) => {
   const application = await cluster.install("many");
   await cluster.waitForState(application, "Ready");

@@ -58,7 +58,10 @@ test("a run shows its requests, a limit that it nears, and what was not kept", a
     route.fulfill({ json: { ...(await (await route.fetch()).json()), ...replaced } }),
   );
   await open(page, ui, `applications/${application}`);
-  await page.getByRole("link", { name: /^greet #/ }).click();
+  await page
+    .getByRole("link", { name: /^greet #/ })
+    .last()
+    .click();
   await expect(region(page, "Reads and HTTP calls").getByRole("listitem")).toHaveText([
     /license.*Denied/,
     /example.com.*Done/,

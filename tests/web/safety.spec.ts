@@ -80,7 +80,10 @@ test("only HTTP URLs become links, and names in commands are quoted", async ({ p
 test("what a real hook logs and sets stays text", async ({ page, cluster, ui }) => {
   const application = await cluster.install("minimal", { settings: { name: HOSTILE } });
   await open(page, ui, `applications/${application}`);
-  await page.getByRole("link", { name: /^greet #/ }).click();
+  await page
+    .getByRole("link", { name: /^greet #/ })
+    .last()
+    .click();
   await expect(region(page, "Log")).toContainText("<script data-injected>");
   await expect(region(page, "Values")).toContainText("<script data-injected>");
   await expect(page.locator("[data-injected]")).toHaveCount(0);

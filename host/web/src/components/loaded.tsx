@@ -18,7 +18,7 @@ function Explanation({ error }: { error: ApiError }) {
   return (
     <>
       <p class="message">
-        <code>{error.reason}</code> {error.message}
+        <span class="tag">{error.reason}</span> {error.message}
       </p>
       {error.hint && <Prose text={error.hint} />}
       {(error.isForbidden || !error.hint) && advice(error) && <p>{advice(error)}</p>}

@@ -192,7 +192,8 @@ export function ApplicationsScreen() {
             )
           }
         </Loaded>
-        <CliFooter words={["get", ...(scope ? ["-n", scope] : ["-A"])]} />
+        {kind !== "Module" && <CliFooter words={["get", ...(scope ? ["-n", scope] : ["-A"])]} />}
+        {hasModules && kind !== "Application" && <CliFooter words={["get", "module/"]} />}
       </div>
     </>
   );

@@ -95,7 +95,7 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
       <div class="why-header">
         <Icon name={tone} />
         <div class="grow">
-          <h2>{isReady ? ready : `Why it is ${status.state}`}</h2>
+          <h2>{isReady ? ready : `Why it is ${status.state.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase()}`}</h2>
           {status.message && <p class="message">{status.message}</p>}
           {diagnosis?.notes.map((note, index) => (
             <p key={index} class="message muted">
