@@ -212,6 +212,7 @@ impl<'a> Conductor<'a> {
             Instance::new(id.clone(), Arc::new(Bundle { source, repository }), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
+        instance.module_repository = origin.map(|it| it.repository.clone());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;
         instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };

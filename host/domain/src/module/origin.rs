@@ -9,6 +9,7 @@ use semver::Version;
 use serde::Deserialize;
 
 use crate::event::Failure;
+use crate::identity::ApplicationId;
 
 #[cfg(test)]
 mod tests;
@@ -82,6 +83,11 @@ pub fn choose(
         choices.insert(name.clone(), Choice { origins, may_use_directory, warning: None });
     }
     for (name, last) in used.iter().filter(|(name, it)| it.is_installed && !listed.contains_key(*name)) {
+        if last.origin.is_none() && in_directory.is_empty() && name != ApplicationId::GLOBAL {
+            let warning = Failure::new("ModuleUnlisted", "the operator has no modules directory; the objects stay")
+                .hint("start the operator with --modules, or list the module; then disable it to remove it");
+            choices.insert(name.clone(), Choice { warning: Some(warning), ..Choice::default() });
+        }
         let is_superseded = |it: &Origin| in_directory.get(name).is_some_and(|version| *version >= it.version);
         let Some(origin) = last.origin.clone().filter(|it| !is_superseded(it)) else { continue };
         let message = format!("the configuration no longer lists the module; version {} stays", origin.version);

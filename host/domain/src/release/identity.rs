@@ -49,6 +49,9 @@ pub struct ReleaseIdentity {
     /// The permissions that its package requested. Absent in a release of 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_permissions: Option<Vec<Permission>>,
+    /// The PackageRepository of a module. It protects the release if its Module is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub module_repository: Option<String>,
 }
 
 impl ReleaseIdentity {
@@ -67,6 +70,7 @@ impl ReleaseIdentity {
             render: None,
             exemptions: None,
             requested_permissions: None,
+            module_repository: None,
         }
     }
 

@@ -130,6 +130,7 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     Box::pin(policy::check_plan(context, &package.grant, &plan)).await?;
     identity.exemptions = Some(context.instance.data().exemptions.clone());
     identity.requested_permissions = Some(package.package.manifest.permissions.clone());
+    identity.module_repository.clone_from(&context.instance.module_repository);
     let unlabelled = match unlabelled {
         Some(input) => Box::pin(self::plan(context, &package.grant, input)).await?.digest,
         None => plan.digest.clone(),

@@ -12,6 +12,7 @@ use barbless_cluster::{Error, MODULE, SeenModule};
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::converge::Graph;
 use barbless_domain::event::Failure;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::module::Module;
 use barbless_domain::module::folder::Folder;
 use barbless_domain::module::origin::{self, Choice, LastUsed, Origin};
@@ -46,8 +47,11 @@ pub(crate) async fn follow_repositories(shared: Arc<Shared>) {
     let Some(modules) = shared.modules() else { return std::future::pending().await };
     let mut objects = Objects::watch(&shared.cluster, MODULE, last_used);
     let (mut configuration, mut catalogue) = (shared.fleet.configuration(), shared.catalogue.changes());
-    let (mut resolver, mut resolved, mut failures) =
-        (Resolver { shared: &shared, modules, loaded: Vec::new() }, None, 0);
+    let (mut resolver, mut resolved, mut failures) = (
+        Resolver { shared: &shared, modules, loaded: Vec::new(), installed: None, unverified: BTreeSet::new() },
+        None,
+        0,
+    );
     objects.changed().await;
     loop {
         let listed = configuration.borrow_and_update().modules().clone();
@@ -78,21 +82,59 @@ struct Resolver<'a> {
     modules: &'a Modules,
     /// Those of the current set.
     loaded: Vec<Loaded>,
+    /// Where the installed modules came from, in case their Modules are deleted. Absent until the first choice.
+    installed: Option<BTreeMap<String, Option<Origin>>>,
+    /// Those whose origin is known only from a release record. A module can forge one, so it never selects a download.
+    unverified: BTreeSet<String>,
 }
 
 impl Resolver<'_> {
     async fn choose(
-        &self,
+        &mut self,
         listed: &BTreeMap<String, Origin>,
         mut used: BTreeMap<String, LastUsed>,
     ) -> Result<BTreeMap<String, Choice>, Error> {
-        // The status does not show a first installation that ended half-way.
-        if used.iter().any(|(name, it)| it.origin.is_some() && !it.is_installed && !listed.contains_key(name)) {
+        let installed = match &self.installed {
+            Some(installed) => installed.clone(),
+            None => self.recorded_origins(&used).await.inspect(|it| self.unverified.extend(it.keys().cloned()))?,
+        };
+        self.unverified.retain(|name| !used.contains_key(name));
+        for (name, origin) in installed {
+            used.entry(name).or_insert(LastUsed { origin, is_installed: false });
+        }
+        // The status does not show a first installation that ended half-way, and a Module may be gone.
+        let has_directory = !self.modules.directory.folder.modules.is_empty();
+        let is_at_stake = |name, it: &LastUsed| (it.origin.is_some() || !has_directory) && !listed.contains_key(name);
+        if used.iter().any(|(name, it)| !it.is_installed && is_at_stake(name, it)) {
             let releases = self.shared.cluster.module_releases(&self.modules.namespace).await?;
             used.iter_mut().for_each(|(name, it)| it.is_installed |= releases.contains(name));
         }
+        let installed = used.iter().filter(|(name, it)| it.is_installed || listed.contains_key(*name));
+        self.installed = Some(installed.map(|(name, it)| (name.clone(), it.origin.clone())).collect());
         let in_directory = self.modules.directory.folder.modules.iter();
-        Ok(origin::choose(listed, &used, &in_directory.map(|(it, _)| (it.name.clone(), it.version.clone())).collect()))
+        let in_directory = in_directory.map(|(it, _)| (it.name.clone(), it.version.clone())).collect();
+        let mut choices = origin::choose(listed, &used, &in_directory);
+        for (name, choice) in choices.iter_mut().filter(|(name, _)| self.unverified.contains(*name)) {
+            choice.origins.retain(|origin| listed.get(name) == Some(origin));
+        }
+        Ok(choices)
+    }
+
+    /// What the release records say about the modules that have no Module.
+    async fn recorded_origins(
+        &self,
+        used: &BTreeMap<String, LastUsed>,
+    ) -> Result<BTreeMap<String, Option<Origin>>, Error> {
+        let (cluster, namespace, mut origins) = (&self.shared.cluster, &self.modules.namespace, BTreeMap::new());
+        for name in cluster.module_releases(namespace).await?.into_iter().filter(|name| !used.contains_key(name)) {
+            let Ok(id) = ApplicationId::module(namespace, &name) else { continue };
+            let origin = cluster.latest_release(&id).await?.and_then(|record| {
+                let repository = record.identity()?.module_repository?;
+                Some(Origin { repository, version: record.package.1.parse().ok()?, digest: None })
+            });
+            origins.insert(name, origin);
+        }
+        Ok(origins)
     }
 
     /// Returns whether every module has its first choice.

@@ -103,3 +103,44 @@ async fn a_module_waits_for_its_repository_and_leaves_once_disabled_and_unlisted
     operator.stop().await;
     remove_repository(&site, name).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unlisted_module_keeps_its_objects_if_its_module_object_is_lost() {
+    let Some(registry) = Registry::start().await else { return };
+    let site = Site::new().await;
+    let (stage, name) = (&site.stage, &format!("m-{}", site.stage.api.namespace()));
+    registry.push(&db("1.0.0", "first"), "").await;
+    add_repository(stage, name, json!({"registry": registry.spec()})).await;
+    site.put("modules/other", &module("other", ""));
+    list(&site, name, Some("1.0.0"));
+    let operator = site.operator(&[]).await;
+    site.shows("db", "word", json!("first")).await;
+    converged(&operator).await;
+    operator.stop().await;
+
+    list(&site, name, None);
+    site.send("DELETE", "modules/db", &json!({})).await.unwrap();
+    let operator = site.operator(&[]).await;
+    reports(&site, "ModuleUnlisted").await;
+    converged(&operator).await;
+    assert!(operator.shared.modules().unwrap().get("db").is_none(), "a record selects no download");
+    site.shows("db", "word", json!("first")).await;
+    operator.stop().await;
+    remove_repository(&site, name).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_without_a_directory_keeps_the_modules_of_the_directory() {
+    let site = Site::new().await;
+    site.put("modules/db", &db("1.0.0", "first"));
+    let operator = site.operator(&[]).await;
+    site.shows("db", "word", json!("first")).await;
+    converged(&operator).await;
+    operator.stop().await;
+
+    let operator = site.stage.operator(&["--enable-modules"]).await;
+    reports(&site, "no modules directory").await;
+    converged(&operator).await;
+    site.shows("db", "word", json!("first")).await;
+    operator.stop().await;
+}

@@ -26,7 +26,8 @@ fn only_an_explicit_entry_or_a_directory_that_is_not_older_changes_the_version()
         (None, installed(), Some(1), Some((vec![origin(2, "a")], false))),
         (None, installed(), Some(2), None),
         (None, used(Some(origin(2, "a")), false), None, None),
-        (None, used(None, true), None, None),
+        (None, used(None, true), Some(1), None),
+        (None, used(None, true), None, Some((vec![], false))),
     ] {
         let case = format!("{listed:?} {used:?} {in_directory:?}");
         let is_listed = listed.is_some();
