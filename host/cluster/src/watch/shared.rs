@@ -34,7 +34,8 @@ type Key = (WatchSpec, Option<usize>);
 /// One who shares a watch.
 #[derive(Debug, Clone)]
 struct Member {
-    events: mpsc::Sender<Observation>,
+    /// Boxed, because a channel allocates 32 slots at a time.
+    events: mpsc::Sender<Box<Observation>>,
     /// In a group, the value of its instance label.
     instance: Option<String>,
     /// How long the others have waited for it since it last kept up.
@@ -73,7 +74,7 @@ impl Drop for Leave {
 enum Source {
     /// The channel is dropped before the hub is told.
     Shared {
-        events: mpsc::Receiver<Observation>,
+        events: mpsc::Receiver<Box<Observation>>,
         _leave: Leave,
     },
     Alone(BoxStream<'static, Observation>),
@@ -118,7 +119,7 @@ impl Cluster {
         futures::stream::unfold((self.clone(), spec, source), |(cluster, spec, mut source)| async move {
             loop {
                 let next = match &mut source {
-                    Source::Shared { events, .. } => events.recv().await,
+                    Source::Shared { events, .. } => events.recv().await.map(|seen| *seen),
                     Source::Alone(events) => events.next().await,
                 };
                 if let Some(seen) = next {
@@ -241,7 +242,7 @@ fn ended(cluster: &Cluster, key: &Key, joins: &mut mpsc::UnboundedReceiver<Membe
 /// Gives it to all; lets those go who do not take it, or for whom the others have waited too long in all.
 async fn hand_on(members: &mut Vec<Member>, seen: &Observation) {
     let give = |mut member: Member| async move {
-        match member.events.try_send(seen.clone()) {
+        match member.events.try_send(Box::new(seen.clone())) {
             Ok(()) => {
                 if member.events.capacity() > SHARED_WATCH_BACKLOG / 2 {
                     member.debt = Duration::ZERO;
