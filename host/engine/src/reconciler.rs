@@ -60,6 +60,7 @@ pub mod settings;
 pub mod settings_from;
 mod snapshot_memory;
 pub mod spans;
+mod steps;
 pub mod survey;
 mod terminating;
 pub mod test_runner;
@@ -449,6 +450,15 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
         tracing::error!(application = %context.instance.id, %error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
     });
+    if shown {
+        let (mut text, failed) = match &answer {
+            Answer::Failed(it) | Answer::Refused(it) => (format!("[{}] {}", it.reason, it.message), true),
+            Answer::Cancelled => ("cancelled".to_owned(), false),
+            other => (outcome(other), false),
+        };
+        context.instance.redactor.redact(&mut text);
+        context.instance.data().steps.push(&what, elapsed_ms(begun), &text, failed);
+    }
     match &answer {
         // Not being ready is a state, which the status reports.
         Answer::Failed(_) if is_probe => {}

@@ -9,7 +9,7 @@ use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
-use barbless_domain::run::SnapshotState;
+use barbless_domain::run::{RunRecord, SnapshotState};
 use barbless_domain::schedule::Zone;
 use serde_json::{Value, json};
 
@@ -150,6 +150,14 @@ impl Inspection {
         documents
     }
 
+    /// The kind that a binding of a recorded run watched. Unknown once the component has been replaced.
+    pub fn kind_of(&self, record: &RunRecord, binding: &str) -> Option<&str> {
+        let package = self.package.as_ref()?;
+        package.components.get(&record.hook).filter(|it| it.digest == record.component)?;
+        let hook = package.hooks.iter().find(|hook| hook.name() == record.hook)?;
+        hook.declaration.kubernetes().find(|it| it.name == binding).map(|it| it.kind.as_str())
+    }
+
     /// Whether it may run, and what is due when.
     pub fn scheduler(&self) -> Value {
         let manifest = self.package.as_ref().map(|loaded| &loaded.package.manifest);
@@ -190,7 +198,17 @@ impl Inspection {
                 "grant": loaded.grant, "hooks": hooks.collect::<Value>(),
             })
         });
+        let (steps, origins) = {
+            let data = self.context.instance.data();
+            let patches = data.values.iter().flat_map(|values| values.patches().entries());
+            let set = patches.filter(|it| it.change.value.is_some());
+            (
+                data.steps.document(),
+                Value::from_iter(set.map(|it| json!({"pointer": it.change.pointer, "hook": it.hook}))),
+            )
+        };
         json!({
+            "steps": steps, "valueOrigins": origins,
             "namespace": self.namespace(), "name": self.app.id().name(),
             "desired": desired, "status": self.app.status(),
             "internalConditions": self.app.internal_conditions(), "package": package,

@@ -168,6 +168,8 @@ pub struct Instance {
     pub operator_namespace: Option<String>,
     /// Whether this application is in the namespace of an operator that also manages other namespaces.
     pub in_operator_namespace: bool,
+    /// The PackageRepository that this module comes from.
+    pub module_repository: Option<String>,
     /// Where the webhooks of this module are registered.
     pub registrar: Option<Arc<super::webhooks::Registrar>>,
     pub(super) serving: super::webhooks::Serving,
@@ -243,6 +245,7 @@ pub(super) struct Data {
     pub(super) applied: Option<Computed>,
     pub(super) snapshots: BTreeMap<String, BTreeMap<String, SnapshotStore>>,
     pub(super) planned: Option<Arc<Planned>>,
+    pub(super) steps: super::steps::Steps,
     /// The objects of the last revision that have to be in the cluster, if this process knows them.
     pub(super) lasting: Option<Arc<[InventoryItem]>>,
     /// The last render found Secrets of the release, but no records.
@@ -316,6 +319,7 @@ impl Instance {
             auto_grant: None,
             operator_namespace: None,
             in_operator_namespace: false,
+            module_repository: None,
             registrar: None,
             serving: super::webhooks::Serving::default(),
             uid: None,

@@ -1,27 +1,64 @@
 //! The revisions of a release, from its records.
 
-use barbless_cluster::Cluster;
+use std::collections::{BTreeMap, BTreeSet};
+
+use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
+use barbless_engine::format::text_of;
 use barbless_engine::redaction::Redactor;
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use serde_json::{Value, json};
 
 use super::errors::refusal;
+use super::query::Options;
 
-/// Oldest first.
-pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, show_secrets: bool) -> Result<Value, Report> {
+/// Oldest first; or one revision, with what it changed.
+pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, options: &Options) -> Result<Value, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
-    // The description of a failed revision is an error, which can quote anything.
     let redactor = Redactor::default();
-    history.iter().filter(|_| !show_secrets).for_each(|record| redactor.add_record(record, None));
-    let items = history.iter().map(|record| {
-        let mut description = record.description.clone();
-        redactor.redact(&mut description);
+    history.iter().for_each(|record| redactor.add_record(record, None));
+    let secrets = if options.show_secrets { Secrets::shown().into() } else { redactor.secrets() };
+    let item = |record: &Record| {
         json!({
             "revision": record.revision, "status": record.status.as_str(), "package": record.package.0,
             "version": record.package.1, "updated": record.last_deployed.map(|it| format!("{it:.0}")),
-            "rollbackOf": record.rollback_of, "objects": record.objects.len(), "description": description,
+            "rollbackOf": record.rollback_of, "objects": record.objects.len(),
+            // The description of a failed revision is an error, which can quote anything.
+            "description": secrets.mask_text(&record.description),
         })
+    };
+    let Some(revision) = options.revision else {
+        return Ok(json!({"items": Value::from_iter(history.iter().map(item))}));
+    };
+    let record = history.iter().find(|it| it.revision == revision).ok_or_else(|| {
+        Report::new("RevisionNotFound", format!("there is no record of revision {revision}"))
+            .hint("barbless history lists the revisions")
+    })?;
+    let previous = history.iter().rfind(|it| it.revision < revision);
+    let mut item = item(record);
+    item["comparedWith"] = json!(previous.map(|it| it.revision));
+    item["changes"] = changes(previous, record, &secrets);
+    Ok(json!({"items": [item]}))
+}
+
+fn changes(previous: Option<&Record>, record: &Record, secrets: &Secrets) -> Value {
+    let (before, after) = (previous.map(by_name).unwrap_or_default(), by_name(record));
+    let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
+    let changes = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).map(|name| {
+        let (before, after) = secrets.mask_objects(before.get(name).copied(), after.get(name).copied());
+        let [kind, name, ..] = name;
+        json!({"object": secrets.mask_text(&format!("{kind}/{name}")), "before": before, "after": after})
     });
-    Ok(json!({"items": items.collect::<Value>()}))
+    changes.collect()
+}
+
+/// By kind, name, namespace and group.
+fn by_name(record: &Record) -> BTreeMap<[&str; 4], &Value> {
+    let objects = record.objects.iter().map(|it| &it.object).map(|object| {
+        let [name, namespace] = ["name", "namespace"].map(|key| text_of(&object["metadata"][key]));
+        let group = text_of(&object["apiVersion"]).rsplit_once('/').map_or("", |it| it.0);
+        ([text_of(&object["kind"]), name, namespace, group], object)
+    });
+    objects.collect()
 }

@@ -1,11 +1,12 @@
 //! The views that only the replica that reconciles an application or module has.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use barbless_domain::converge::Scheduler;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
-use barbless_domain::run::Sum;
+use barbless_domain::run::{RunRecord, Sum};
 use barbless_engine::reconciler::inspect::{ADDON_OPERATOR, Inspection};
 use barbless_engine::reconciler::{self, Handle};
 use barbless_engine::redaction::secrets::Secrets;
@@ -14,23 +15,23 @@ use serde_json::{Value, json};
 
 use super::errors::not_found;
 use super::query::{ANSWER_BYTES, Query, Scope, View};
+use super::replica::Replica;
 use super::runs;
-use crate::shared::Shared;
 
 pub const NO_SUCH_HOOK: &str = "NoSuchHook";
 
-pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
-    let mut ids = ids(shared, &query.scope)?;
+pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Value, Report> {
+    let mut ids = ids(replica, &query.scope)?;
     if let Some(index) = query.options.shard.filter(|_| query.scope == Scope::All) {
-        let shard = shared.held_shards().into_iter().find(|it| it.index == index);
+        let shard = replica.held_shards().into_iter().find(|it| it.index == index);
         ids.retain(|id| shard.is_some_and(|it| it.contains(id.namespace())));
     }
     if let Some(hook) = &query.options.hook {
-        confirm_hook(shared, &ids, hook)?;
+        confirm_hook(replica, &ids, hook)?;
     }
     let of_runs = matches!(query.view, View::Runs | View::Logs);
     let run = query.options.run.filter(|_| of_runs || query.view == View::Recording);
-    let has_run = |run, id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.id == run);
+    let has_run = |run, id: &ApplicationId| replica.services().runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
         return Err(Report::new("RunNotFound", format!("there is no record of run {run}")).hint(
             "does it belong to another namespace, or to a module? A replica keeps only its own recent runs; \
@@ -38,15 +39,15 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
         ));
     }
     if query.view == View::Recording {
-        return super::recording::document(shared, &ids, run);
+        return super::recording::document(replica, &ids, run);
     }
     let (mut items, mut bytes) = (Vec::new(), 0);
     if query.view == View::Queues && query.scope == Scope::Modules {
-        items = common_queues(shared, &ids, query.options.show_secrets);
+        items = common_queues(replica, &ids, query.options.show_secrets);
     }
-    let standings = standings(shared, query);
+    let standings = standings(replica, query);
     for id in &ids {
-        let more = items_of(shared, id, query, &standings).await?;
+        let more = items_of(replica, id, query, &standings).await?;
         bytes += Sum::of(&more).bytes;
         if bytes > ANSWER_BYTES {
             return Err(Report::new("AnswerTooLarge", format!("the response exceeds {} MiB", ANSWER_BYTES >> 20))
@@ -67,17 +68,17 @@ pub async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
 
 /// What one application adds to an answer, masked.
 async fn items_of(
-    shared: &Shared,
+    replica: &dyn Replica,
     id: &ApplicationId,
     query: &Query,
     standings: &[Value],
 ) -> Result<Vec<Value>, Report> {
     let Query { scope, view, options } = query;
-    let plan = match handle(shared, id).filter(|_| *view == View::Approval) {
+    let plan = match handle(replica, id).filter(|_| *view == View::Approval) {
         Some(handle) => Some(Box::pin(handle.plan_pending_approval()).await?),
         None => None,
     };
-    let mut inspection = handle(shared, id).and_then(|handle| handle.inspect());
+    let mut inspection = handle(replica, id).and_then(|handle| handle.inspect());
     let rendered = match &mut inspection {
         Some(inspection) if *view == View::Render => inspection.render().await,
         _ => Ok(()),
@@ -93,11 +94,22 @@ async fn items_of(
         exit: Exit::Failed,
         ..failure.into()
     })?;
-    let records = shared.services.runs.of(&id.to_string());
+    let records = replica.services().runs.of(&id.to_string());
     // Runs outlive their application for a while.
     let is_known = inspection.is_some() || !records.is_empty();
     let records = records.iter().filter(|record| runs::is_selected(record, options));
     let items = match (view, &inspection) {
+        (View::Runs, _) if options.run.is_some() && is_known => {
+            let details = |record: &Arc<RunRecord>| {
+                let recording = super::recording::read(replica, record).ok();
+                let mut document = runs::run_document(record, Some(recording.is_some()), options);
+                if let Some(recording) = recording {
+                    super::run_input::add(&mut document, &recording, inspection.as_ref(), &secrets, options);
+                }
+                document
+            };
+            records.map(details).collect()
+        }
         (View::Runs, _) if is_known => records.map(|record| runs::run_document(record, None, options)).collect(),
         (View::Logs, _) if is_known => {
             records.flat_map(|record| runs::log_entries(record, options.show_secrets)).collect()
@@ -119,7 +131,7 @@ async fn items_of(
             let mut item = it.dump(&secrets);
             // For `barbless plan`.
             if id.is_global() && options.show_secrets {
-                let Platform { deckhouse_version, modules, values, .. } = shared.fleet.platform();
+                let Platform { deckhouse_version, modules, values, .. } = replica.platform();
                 item["platform"] = json!({"version": deckhouse_version, "modules": modules, "values": values});
             }
             vec![item]
@@ -132,12 +144,12 @@ async fn items_of(
     Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
 }
 
-fn ids(shared: &Shared, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
-    let mut modules = shared.modules().into_iter().flat_map(crate::modules::Modules::all_ids);
+fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
+    let mut modules = replica.modules().into_iter().flat_map(crate::modules::Modules::all_ids);
     Ok(match scope {
         Scope::One(id) => vec![id.clone()],
         Scope::All | Scope::Namespace(_) => {
-            let all = shared.fleet.handles().into_iter().map(|(id, _)| id);
+            let all = replica.applications().into_iter();
             all.filter(|id| scope.namespace().is_none_or(|namespace| namespace == id.namespace())).collect()
         }
         Scope::Module(name) => vec![modules.find(|id| id.name() == name).ok_or_else(|| not_found(scope))?],
@@ -145,16 +157,16 @@ fn ids(shared: &Shared, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
     })
 }
 
-fn handle(shared: &Shared, id: &ApplicationId) -> Option<Handle> {
-    if id.is_module() { shared.modules()?.get(id.name()) } else { shared.fleet.get(id) }
+fn handle(replica: &dyn Replica, id: &ApplicationId) -> Option<Handle> {
+    if id.is_module() { replica.modules()?.get(id.name()) } else { replica.application(id) }
 }
 
 /// Refuses a hook that none of them has, or has a run of. Nothing can be said while no package is loaded.
-fn confirm_hook(shared: &Shared, ids: &[ApplicationId], hook: &str) -> Result<(), Report> {
-    let apps: Vec<_> = ids.iter().filter_map(|id| Some(handle(shared, id)?.state())).collect();
+fn confirm_hook(replica: &dyn Replica, ids: &[ApplicationId], hook: &str) -> Result<(), Report> {
+    let apps: Vec<_> = ids.iter().filter_map(|id| Some(handle(replica, id)?.state())).collect();
     let loaded = || apps.iter().filter_map(|app| app.loaded());
     let known: BTreeSet<&str> = loaded().flat_map(|it| &it.hooks).map(|it| it.name.as_str()).collect();
-    let has_run = |id: &ApplicationId| shared.services.runs.of(&id.to_string()).iter().any(|it| it.hook == hook);
+    let has_run = |id: &ApplicationId| replica.services().runs.of(&id.to_string()).iter().any(|it| it.hook == hook);
     if loaded().next().is_none() || known.contains(hook) || ids.iter().any(has_run) {
         return Ok(());
     }
@@ -163,13 +175,13 @@ fn confirm_hook(shared: &Shared, ids: &[ApplicationId], hook: &str) -> Result<()
 }
 
 /// `main` and the parallel queues. Their errors can quote the secrets of any module.
-fn common_queues(shared: &Shared, ids: &[ApplicationId], show_secrets: bool) -> Vec<Value> {
-    let queues = shared.modules().and_then(|modules| modules.scheduler(|it| it.queue_views(reconciler::now())));
+fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: bool) -> Vec<Value> {
+    let queues = replica.modules().and_then(|modules| modules.scheduler(|it| it.queue_views(reconciler::now())));
     let mut queues = queues.unwrap_or_default();
     let mut errors: Vec<_> =
         queues.iter_mut().flat_map(|it| &mut it.tasks).filter_map(|it| it.error.as_mut()).collect();
     if !show_secrets && !errors.is_empty() {
-        for secrets in ids.iter().filter_map(|id| Some(handle(shared, id)?.inspect()?.secrets())) {
+        for secrets in ids.iter().filter_map(|id| Some(handle(replica, id)?.inspect()?.secrets())) {
             for text in errors.iter_mut().flat_map(|error| error.hint.iter_mut().chain([&mut error.message])) {
                 *text = secrets.mask_text(text);
             }
@@ -182,7 +194,7 @@ fn common_queues(shared: &Shared, ids: &[ApplicationId], show_secrets: bool) -> 
 }
 
 /// Where each module stands in the converge.
-fn standings(shared: &Shared, query: &Query) -> Vec<Value> {
-    let modules = shared.modules().filter(|_| query.view == View::Scheduler && query.scope.has_modules());
+fn standings(replica: &dyn Replica, query: &Query) -> Vec<Value> {
+    let modules = replica.modules().filter(|_| query.view == View::Scheduler && query.scope.has_modules());
     modules.and_then(|it| it.scheduler(Scheduler::module_views)).iter().flatten().map(|view| json!(view)).collect()
 }

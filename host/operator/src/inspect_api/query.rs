@@ -69,6 +69,8 @@ pub struct Options {
     pub tail: Option<usize>,
     /// Which part of all namespaces, if the operator is sharded.
     pub shard: Option<u32>,
+    /// One revision of the history, with its changes.
+    pub revision: Option<u32>,
 }
 
 impl View {
@@ -160,7 +162,7 @@ pub fn bad_name(bad: &BadName) -> Report {
 
 impl Query {
     /// Whether the response is not redacted.
-    pub(super) fn reveals(&self) -> bool {
+    pub fn reveals(&self) -> bool {
         self.options.show_secrets || self.view == View::Recording
     }
 
@@ -175,7 +177,7 @@ impl Query {
         format!("{path}?{}", serde_urlencoded::to_string(&self.options).expect("all options are scalars"))
     }
 
-    pub(super) fn parse(uri: &Uri) -> Result<Self, Report> {
+    pub fn parse(uri: &Uri) -> Result<Self, Report> {
         let no_route = || Report::new("NoSuchRoute", "there is no such path").hint(format!("GET {ROOT} lists them"));
         let one = |namespace, name| ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad));
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
@@ -212,7 +214,7 @@ pub fn paths() -> Vec<String> {
     paths
 }
 
-pub(super) fn encode_error(report: Report) -> (StatusCode, Value) {
+pub fn encode_error(report: Report) -> (StatusCode, Value) {
     let Report { code, message, place, hint, exit } = report;
     let status = match code.as_str() {
         "Unauthorized" => StatusCode::UNAUTHORIZED,

@@ -1,24 +1,29 @@
 //! The input of a run, for `barbless replay`. It is never redacted, so it needs the verb `reveal`.
 
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::run::Sum;
+use barbless_domain::run::{RunRecord, Sum};
 use barbless_engine::report::Report;
 use barbless_engine::run_store::{Archive, Recording};
 use serde_json::{Value, json};
 
 use super::query::ANSWER_BYTES;
-use crate::shared::Shared;
+use super::replica::Replica;
 
 /// Blocks while it reads the data folder. Only a run of one of `ids` is found.
-pub(super) fn document(shared: &Shared, ids: &[ApplicationId], run: Option<u64>) -> Result<Value, Report> {
-    let mut records = ids.iter().flat_map(|id| shared.services.runs.of(&id.to_string()));
+pub(super) fn document(replica: &dyn Replica, ids: &[ApplicationId], run: Option<u64>) -> Result<Value, Report> {
+    let mut records = ids.iter().flat_map(|id| replica.services().runs.of(&id.to_string()));
     let record = records.find(|it| Some(it.id) == run).ok_or_else(|| Report::new("BadQuery", "run=ID is missing"))?;
-    let not_kept = || Recording::not_kept(record.id);
-    let archive = Archive::open(shared.config.data_dir.as_ref().ok_or_else(not_kept)?);
-    let recording = archive.and_then(|archive| Recording::read(&archive, (*record).clone()));
-    let mut recording = recording.map_err(|error| Report::of("DataDirUnusable", &error))?.ok_or_else(not_kept)?;
+    let mut recording = read(replica, &record)?;
     if Sum::of(&recording).bytes > ANSWER_BYTES {
         recording.drop_component();
     }
     Ok(json!(recording))
+}
+
+/// Blocks while it reads the data folder.
+pub(super) fn read(replica: &dyn Replica, record: &RunRecord) -> Result<Recording, Report> {
+    let not_kept = || Recording::not_kept(record.id);
+    let archive = Archive::open(replica.data_dir().ok_or_else(not_kept)?);
+    let recording = archive.and_then(|archive| Recording::read(&archive, record.clone()));
+    recording.map_err(|error| Report::of("DataDirUnusable", &error))?.ok_or_else(not_kept)
 }

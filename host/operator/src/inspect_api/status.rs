@@ -5,6 +5,7 @@ use std::time::Duration;
 use barbless_cluster::{Cluster, LeaseHolder, MODULE, crd};
 use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::request::Requests;
 use barbless_engine::format::spelled;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
@@ -95,7 +96,7 @@ impl Reader<'_> {
             }
             View::History => {
                 let id = identity(scope, &application(self.cluster, scope).await?)?;
-                super::history::document(self.cluster, &id, options.show_secrets).await.map(Some)
+                super::history::document(self.cluster, &id, options).await.map(Some)
             }
             _ => Ok(None),
         }
@@ -155,6 +156,11 @@ fn row(application: &Value) -> Value {
         "maintenance": spec["maintenance"],
         "state": status["summary"]["state"].as_str().unwrap_or("Unknown"), "message": status["summary"]["message"],
         "ready": list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
+        "health": status["health"]["status"], "lastRun": list(&status["recentRuns"]).last(),
+        "pending": match status["pendingApproval"].is_object() {
+            true => Some("permissions"),
+            false => pending_approval(status).map(|_| "deletion"),
+        },
     })
 }
 
@@ -162,6 +168,10 @@ fn row(application: &Value) -> Value {
 pub fn status(application: &Value) -> Value {
     let mut document = row(application);
     document["tip"] = application["status"]["summary"]["tip"].clone();
+    let annotations = serde_json::from_value(application["metadata"]["annotations"].clone()).unwrap_or_default();
+    let requests = Requests::of(&annotations);
+    document["skippedHooks"] = requests.skip_hooks.into();
+    document["skipDeleteHooks"] = requests.skip_delete_hooks.into();
     for field in ["generation", "finalizers"] {
         document[field] = application["metadata"][field].clone();
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::{Cluster, Error, Record};
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::{APPLICATION_ANNOTATION, ReleaseStatus};
+use barbless_domain::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
 use barbless_engine::format::{list, text_of};
 use barbless_health::{Health, Verdict, assess, container_problem};
 use futures::StreamExt as _;
@@ -24,7 +24,7 @@ const WORKLOADS: [(&str, &str); 7] = [
 ];
 /// Requests at once.
 const PARALLEL: usize = 8;
-/// Objects of a release that are read, with one request each. A forged record can list any number.
+/// Objects of a release that are read, at worst with one request each. A forged record can list any number.
 const OBJECTS: usize = 2000;
 /// Namespaces of a module whose workloads are listed.
 const NAMESPACES: usize = 16;
@@ -74,7 +74,11 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     let is_deployed = history.last().is_some_and(|last| last.status == ReleaseStatus::Deployed);
     let mut inventory = Record::inventory_of(&history);
     notes.extend(truncate(&mut inventory));
-    let reads = inventory.into_iter().map(async |item| (cluster.get(&item.target).await, item));
+    let listed = list_numerous(cluster, id, &inventory).await;
+    let reads = inventory.into_iter().map(async |item| match listed.get(&item.target) {
+        Some(live) => (Ok(Some(live.clone())), item),
+        None => (cluster.get(&item.target).await, item),
+    });
     let mut reads = futures::stream::iter(reads).buffered(PARALLEL);
     // Whoever can write Secrets in the namespace can forge a record; it must not open other namespaces.
     let is_own = |live: &Value| {
@@ -121,6 +125,25 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         children: Vec::new(),
     }));
     Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
+}
+
+/// The labelled objects of each kind and namespace of which the release has many. The caller gets all others one by one,
+/// including those of a list that failed.
+async fn list_numerous(
+    cluster: &Cluster,
+    id: &ApplicationId,
+    inventory: &[InventoryItem],
+) -> BTreeMap<ObjectRef, Value> {
+    let mut counts: BTreeMap<(&Gvk, &str), usize> = BTreeMap::new();
+    for InventoryItem { target, .. } in inventory {
+        *counts.entry((&target.gvk, &target.namespace)).or_default() += 1;
+    }
+    let (labels, mut listed) = (format!("{INSTANCE_LABEL}={}", id.label()), BTreeMap::new());
+    for ((gvk, namespace), _) in counts.into_iter().filter(|(_, count)| *count > PARALLEL) {
+        let objects = cluster.list(gvk, Some(namespace).filter(|it| !it.is_empty()), &labels).await.unwrap_or_default();
+        listed.extend(objects.into_iter().filter_map(|object| Some((ObjectRef::of(&object).ok()?, object))));
+    }
+    listed
 }
 
 /// Bounds an inventory, with a note if something is left out.

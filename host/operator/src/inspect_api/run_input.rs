@@ -1,0 +1,130 @@
+//! What the stored input adds to the document of a run: limits, requests, snapshots and earlier values. All is redacted.
+
+use barbless_domain::external::{Collection, Exchange, Request, Response};
+use barbless_domain::limits::GuestLimits;
+use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
+use barbless_domain::values;
+use barbless_engine::reconciler::inspect::Inspection;
+use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::run_store::{Recording, shown};
+use serde_json::{Map, Value, json};
+
+use super::query::Options;
+
+/// Objects that are listed for each binding.
+const SNAPSHOT_OBJECTS: usize = 100;
+
+/// `known` are the secrets of the application.
+pub(super) fn add(
+    document: &mut Value,
+    recording: &Recording,
+    inspection: Option<&Inspection>,
+    known: &Secrets,
+    options: &Options,
+) {
+    let (Some(input), Recording { record, exchanges, .. }) = (recording.input(), recording) else { return };
+    let secrets = match options.show_secrets {
+        true => Secrets::shown(),
+        false => Secrets::of(exchanges.iter().flat_map(Exchange::objects), [&*input.values, &*input.settings])
+            .union(&shown::secrets_of(record, false))
+            .union(known),
+    };
+    let limits = recording.limits.apply(GuestLimits::default());
+    document["limits"] = json!({
+        "cpuUs": limits.cpu_ms * 1000, "wallUs": limits.wall_ms * 1000,
+        "memoryBytes": limits.memory_bytes, "hostCalls": limits.host_calls,
+    });
+    document["requests"] = exchanges.iter().map(|it| request(it, &secrets)).collect();
+    // Only a loaded application knows which values its schemas and templates make secret.
+    if let Some(inspection) = inspection {
+        document["valuesDiff"] = values_diff(record, &input, &secrets).unwrap_or_default();
+        document["snapshotObjects"] = snapshots(record, &input, inspection, &secrets).into();
+    }
+}
+
+fn values_diff(record: &RunRecord, input: &RunInput, secrets: &Secrets) -> Option<Value> {
+    let after = values::changed(&input.values, &record.values).ok()?;
+    let (before, after) = secrets.mask_settings(Some(&input.values), Some(&after));
+    let sides = [("before", before?), ("after", after?)];
+    let changes = record.values.iter().map(|change| {
+        let sides = sides.iter().filter_map(|(side, values)| Some((*side, values.pointer(&change.pointer)?.clone())));
+        Value::from_iter(sides.chain([("pointer", change.pointer.as_str().into())]))
+    });
+    Some(changes.collect())
+}
+
+fn snapshots(record: &RunRecord, input: &RunInput, inspection: &Inspection, secrets: &Secrets) -> Map<String, Value> {
+    let bindings = input.snapshots.iter().filter_map(|(binding, state)| {
+        let SnapshotState::Ready(snapshot) = state else { return None };
+        let items = snapshot.items.iter().take(SNAPSHOT_OBJECTS).map(|item| {
+            let projection = match inspection.kind_of(record, binding) {
+                None | Some("Secret") => Some(secrets.mask_all(&item.projection)),
+                Some(_) => secrets.mask_objects(None, Some(&item.projection)).1,
+            };
+            json!({"namespace": item.namespace, "name": item.name, "projection": projection})
+        });
+        Some((binding.clone(), items.collect()))
+    });
+    bindings.collect()
+}
+
+/// Without headers, bodies, and the parts of a URL that usually hold credentials.
+fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Value {
+    let place = |it: &Collection| match it.namespace.as_str() {
+        "" => String::new(),
+        namespace => format!(" in {namespace}"),
+    };
+    let mut summary = match request {
+        Request::Get(it, name) => format!("get {}/{name}{}", it.kind, place(it)),
+        Request::List(it, selectors) => {
+            let selectors = [&selectors.labels, &selectors.fields].into_iter().filter(|it| !it.is_empty());
+            format!("list {}{}{}", it.kind, place(it), String::from_iter(selectors.map(|it| format!(", {it}"))))
+        }
+        Request::ApiVersions => "list API versions".to_owned(),
+        Request::Kinds(version) => format!("list the kinds of {version}"),
+        Request::Http(it) => format!("{} {}", it.method, it.url),
+    };
+    let mut outcome = match response {
+        Response::Objects(it) => format!("{} found", it.len()),
+        Response::ApiVersions(it) => format!("{} found", it.len()),
+        Response::Kinds(it) => format!("{} found", it.len()),
+        Response::Http(it) => format!("HTTP {}, {} bytes", it.status, it.body.len()),
+        Response::Denied(why) | Response::KindNotServed(why) | Response::Failed(why) => why.clone(),
+    };
+    if let Request::Http(it) = request {
+        let (address, query) = it.url.split_at(it.url.find(['?', '#']).unwrap_or(it.url.len()));
+        let authority = address.split_once("//").map_or(address, |it| it.1).split('/').next().unwrap_or_default();
+        let user = &authority[..authority.rfind('@').map_or(0, |at| at + 1)];
+        for (part, replacement) in [(query, "?…"), (user, "")].into_iter().filter(|it| !it.0.is_empty()) {
+            (summary, outcome) = (summary.replace(part, replacement), outcome.replace(part, replacement));
+        }
+    }
+    json!({
+        "type": if matches!(request, Request::Http(_)) { "http" } else { "cluster" },
+        "summary": secrets.mask_text(&summary), "outcome": secrets.mask_text(&outcome),
+        "denied": matches!(response, Response::Denied(_)),
+        "failed": matches!(response, Response::KindNotServed(_) | Response::Failed(_)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use barbless_domain::external::HttpRequest;
+
+    use super::*;
+
+    #[test]
+    fn a_request_is_shown_without_its_credentials() {
+        let url = "https://me:hunter2@example.org/v1?key=hunter3".to_owned();
+        let headers = vec![("authorization".to_owned(), "hunter4".to_owned())];
+        let response = Response::Denied(format!("{url} is not granted"));
+        let http = HttpRequest { method: "POST".to_owned(), url, headers, body: b"hunter5".into(), timeout_ms: 0 };
+        assert_eq!(
+            request(&Exchange { request: Request::Http(http), response }, &Secrets::default()),
+            json!({
+                "type": "http", "summary": "POST https://example.org/v1?…",
+                "outcome": "https://example.org/v1?… is not granted", "denied": true, "failed": false,
+            })
+        );
+    }
+}
