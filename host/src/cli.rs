@@ -18,7 +18,7 @@ mod permissions;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
-pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip};
+pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use permissions::Permissions;
@@ -70,6 +70,9 @@ pub enum Command {
     /// Inspect the applications of a cluster.
     #[command(flatten)]
     Debug(DebugCommand),
+    /// Serve the web UI on this machine, with the permissions of the kubeconfig, until it is interrupted; the URL is
+    /// printed.
+    Ui(Ui),
     /// Show the health of an application, or of the manifests in a file, as Argo CD assesses it.
     Health(Health),
     /// List recorded hook runs, or describe one.
@@ -153,6 +156,9 @@ pub struct Dev {
     /// Address of the Kubernetes API for kubectl; port 0 picks a free port.
     #[arg(long, env = "BARBLESS_DEV_LISTEN", default_value = "127.0.0.1:0")]
     pub listen: SocketAddr,
+    /// Loopback address of the web UI, which is not served with --once; port 0 picks a free port.
+    #[arg(long, default_value = "127.0.0.1:0", value_name = "ADDRESS")]
+    pub ui_listen: SocketAddr,
     /// Address for Prometheus metrics: `/metrics` for the host, `/metrics/hooks` for hooks.
     #[arg(long, env = "BARBLESS_METRICS_LISTEN", value_name = "ADDRESS")]
     pub metrics_listen: Option<SocketAddr>,

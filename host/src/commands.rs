@@ -25,6 +25,7 @@ mod render;
 pub(crate) mod replay;
 mod runs;
 mod test;
+mod web;
 
 /// Does what was typed.
 ///
@@ -48,6 +49,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => health::suite::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(test::command(&args)),
         Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
+        Command::Ui(args) => runtime()?.block_on(web::command(&args)),
         Command::Runs(args) => runs::runs(&args),
         Command::Logs(args) => runs::logs(&args),
         Command::Replay(args) => runtime()?.block_on(replay::command(&args)),

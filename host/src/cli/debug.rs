@@ -1,5 +1,6 @@
 //! Commands that look into the applications of a cluster.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -35,14 +36,14 @@ pub enum DebugCommand {
     Skip(Skip),
     /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
     Approve(Approve),
-    /// List the revisions of an application or module.
-    History(One),
+    /// List the revisions of an application or module, or show what one of them changed.
+    History(History),
     /// Restore the objects of an earlier revision, until the settings or the version change.
     Rollback(Rollback),
 }
 
 /// Which cluster, as whom, and where its operator is.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Connection {
     /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
@@ -170,6 +171,28 @@ pub struct Snapshots {
     /// Only the snapshots of this hook.
     #[arg(long)]
     pub hook: Option<String>,
+}
+
+/// `barbless history`
+#[derive(Debug, Args)]
+pub struct History {
+    /// Of which application.
+    #[command(flatten)]
+    pub one: One,
+    /// Show how the objects of this revision differ from those of the one before.
+    #[arg(long)]
+    pub revision: Option<u32>,
+}
+
+/// `barbless ui`
+#[derive(Debug, Args)]
+pub struct Ui {
+    /// Loopback address to listen on; port 0 picks a free port.
+    #[arg(long, default_value = "127.0.0.1:0", value_name = "ADDRESS")]
+    pub listen: SocketAddr,
+    /// The cluster.
+    #[command(flatten)]
+    pub connection: Connection,
 }
 
 /// `barbless retry`

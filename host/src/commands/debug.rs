@@ -4,35 +4,28 @@
 //! Each view is one JSON document, the same for a command and over the API; tables are made of that document. What the
 //! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::Recording;
-use barbless_operator::inspect_api::errors::{not_found, refusal};
 use barbless_operator::inspect_api::query::Options;
 use barbless_operator::inspect_api::query::{Query, Scope, View};
-use barbless_operator::inspect_api::{leader, status};
-use clap::{Args as _, FromArgMatches as _};
+use barbless_operator::inspect_api::status;
 use serde_json::{Value, json};
 
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
 use crate::output;
-use session::Session;
+pub(crate) use session::Session;
 use text::Style;
 
-mod approve;
+pub(crate) mod approve;
 mod client;
+pub(crate) mod requests;
 mod rollback;
 mod session;
 mod text;
-
-/// How long `skip` waits for the leader to confirm the names of hooks.
-const CONFIRMATION: Duration = Duration::from_secs(10);
 
 type Table = fn(&Value, Style) -> String;
 
@@ -54,16 +47,16 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
         }
         DebugCommand::Scheduler(args) => many(args, View::Scheduler, plain, text::scheduler).await,
         DebugCommand::Dump(args) => many(args, View::Dump, plain, text::dump).await,
-        DebugCommand::Retry(args) => {
-            let now = jiff::Timestamp::now().to_string();
-            annotate(&args.named, args.output, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
-        }
+        DebugCommand::Retry(args) => annotate(&args.named, args.output, requests::retry).await,
         DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
-        DebugCommand::History(args) => one(args, View::History, plain, text::history).await,
+        DebugCommand::History(args) => {
+            let table = if args.revision.is_some() { text::revision } else { text::history };
+            one(&args.one, View::History, Options { revision: args.revision, ..plain }, table).await
+        }
         DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await,
         DebugCommand::Skip(args) => {
-            Box::pin(confirm_hooks(args)).await?;
-            annotate(&args.named, args.output, |requests| skips(args, requests)).await
+            let skip = requests::Skip { hooks: args.hooks.clone(), delete_hooks: args.delete_hooks, undo: args.undo };
+            annotate(&args.named, args.output, async |session, scope| requests::skip(session, scope, &skip).await).await
         }
     }
 }
@@ -101,7 +94,7 @@ async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
     print(&json!({"items": items}), args.format.output, !args.format.no_headers, table)
 }
 
-async fn show(session: &Session<'_>, mut query: Query, format: &Format, table: Table) -> Result<Exit, Report> {
+async fn show(session: &Session, mut query: Query, format: &Format, table: Table) -> Result<Exit, Report> {
     query.options.show_secrets = format.show_secrets;
     print(&session.ask(&query).await?, format.output, !format.no_headers, table)
 }
@@ -136,19 +129,13 @@ pub(crate) async fn records(
 pub(crate) async fn recording(args: &cli::Replay) -> Result<Recording, Report> {
     let session = Session::open(&args.connection).await.map_err(no_cluster)?;
     let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), false)?;
-    let options = Options { run: Some(args.run), ..Options::default() };
-    let document = session.ask(&Query { scope, view: View::Recording, options }).await?;
-    serde_json::from_value(document).map_err(|_| {
-        Report::new("BadAnswer", "the operator's record cannot be read").hint("use the operator's version of barbless")
-    })
+    session.recording(scope, args.run).await
 }
 
 /// The platform that the operator gives to packages, as a `platform` section. Only the environment can say where the
 /// operator is.
 pub(crate) async fn platform(kubeconfig: Option<PathBuf>, context: Option<String>) -> Result<Value, Report> {
-    let defaults = cli::Connection::augment_args(clap::Command::new("plan")).try_get_matches_from(["plan"]);
-    let defaults = defaults.and_then(|matches| cli::Connection::from_arg_matches(&matches));
-    let connection = cli::Connection { kubeconfig, context, ..defaults.map_err(|it| Report::of("BadArguments", &it))? };
+    let connection = cli::Connection { kubeconfig, context, ..cli::Connection::from_environment()? };
     let (scope, options) =
         (Scope::of_module(ApplicationId::GLOBAL)?, Options { show_secrets: true, ..Options::default() });
     let mut document = Session::open(&connection).await?.ask(&Query { scope, view: View::Dump, options }).await?;
@@ -183,60 +170,13 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
     }
 }
 
-/// New values of annotations; nothing takes one off.
-type Annotations = BTreeMap<&'static str, Option<String>>;
-
-/// Only the leader knows the hooks. A skip must also work without it: the condition `RequestsAccepted` then tells.
-async fn confirm_hooks(args: &cli::Skip) -> Result<(), Report> {
-    let session = Session::open(&args.named.connection).await?;
-    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
-    for hook in args.hooks.iter().filter(|_| !args.undo) {
-        let options = Options { hook: Some(hook.clone()), tail: Some(0), ..Options::default() };
-        let query = Query { scope: scope.clone(), view: View::Logs, options };
-        match tokio::time::timeout(CONFIRMATION, session.ask(&query)).await {
-            Ok(Ok(_)) => {}
-            Ok(Err(report)) if report.code == leader::NO_SUCH_HOOK => return Err(report),
-            _ => {
-                output::tell("the operator has not confirmed these names; barbless status will show unknown ones");
-                break;
-            }
-        }
-    }
-    Ok(())
-}
-
-fn skips(args: &cli::Skip, requests: Requests) -> Annotations {
-    let undo_all = args.undo && args.hooks.is_empty() && !args.delete_hooks;
-    let mut hooks = BTreeSet::from_iter(requests.skip_hooks);
-    if args.undo {
-        hooks.retain(|hook| !undo_all && !args.hooks.contains(hook));
-    } else {
-        hooks.extend(args.hooks.iter().cloned());
-    }
-    let mut annotations = Annotations::new();
-    if undo_all || !args.hooks.is_empty() {
-        annotations.insert(SKIP_HOOKS, (!hooks.is_empty()).then(|| Vec::from_iter(hooks).join(",")));
-    }
-    if undo_all || args.delete_hooks {
-        annotations.insert(SKIP_DELETE_HOOKS, (!args.undo).then(|| "true".to_owned()));
-    }
-    annotations
-}
-
+/// Runs a command that changes annotations.
 async fn annotate(
     named: &Named,
     output: Listing,
-    change: impl Fn(Requests) -> Annotations + Sync,
+    change: impl AsyncFnOnce(&Session, &Scope) -> Result<Value, Report>,
 ) -> Result<Exit, Report> {
     let session = Session::open(&named.connection).await?;
     let scope = session.one(&named.application, named.namespace.as_deref())?;
-    let id = status::identity(&scope, &session.within(status::application(&session.cluster, &scope)).await?)?;
-    let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
-    let annotations = written.await?.ok_or_else(|| not_found(&scope))?;
-    print(
-        &json!({"namespace": scope.namespace(), "name": id.name(), "annotations": annotations}),
-        output,
-        true,
-        text::annotated,
-    )
+    print(&Box::pin(change(&session, &scope)).await?, output, true, text::annotated)
 }

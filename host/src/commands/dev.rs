@@ -45,6 +45,7 @@ mod leftovers;
 mod observe;
 pub(crate) mod platform;
 mod reload;
+mod web;
 
 /// How long the last status of the application may take to be written.
 const LAST_WORD: Duration = Duration::from_secs(2);
@@ -81,6 +82,8 @@ struct Session {
     cluster: Cluster,
     services: Arc<Services>,
     handle: Handle,
+    /// Tells the web UI when `handle` is replaced.
+    handles: watch::Sender<Handle>,
     notices: mpsc::Receiver<Notice>,
     timeout: Duration,
     /// The last run of earlier sessions with the same folder; 0 if there was none.
@@ -123,7 +126,12 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let name = args.name.clone().unwrap_or_else(|| default_name_at(&args.package, &manifest.name));
     let id = identity(&args.namespace, &name)?;
 
-    let (devcluster, server) = serve(args, args.kubeconfig.as_deref()).await?;
+    let listener = web::listen(args).await?;
+    // The web UI needs stored runs to replay them, and a kubeconfig for the commands that it shows.
+    let scratch = listener.as_ref().map(|_| web::scratch()).transpose()?;
+    let [kubeconfig, data_dir] = [(&args.kubeconfig, "kubeconfig"), (&args.data_dir, "data")]
+        .map(|(given, name)| given.clone().or_else(|| Some(scratch.as_ref()?.path().join(name))));
+    let (devcluster, server) = serve(args, kubeconfig.as_deref()).await?;
     ui.heading(&format!("{id}: package {} {}", manifest.name, manifest.version));
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
@@ -136,7 +144,12 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let mut before = everything(&cluster).await?;
     // What the user makes later is the user's, too.
     before.extend(script.change.objects.iter().filter_map(|object| user_object(object, &id)));
-    let mut session = start(args, cluster, id, manifest, &script).await?;
+    let mut session = start(args, cluster, id, manifest, &script, data_dir.as_deref()).await?;
+    let web = listener.zip(kubeconfig).map(|(listener, kubeconfig)| {
+        let (id, services, handle) = (session.id.clone(), Arc::clone(&session.services), session.handles.subscribe());
+        web::Local { id, services, handle, data_dir }.serve(listener, &server.url(), kubeconfig)
+    });
+    let web = web.transpose()?.inspect(|web| ui.heading(&format!("│  web UI: {}", web.url)));
     let _metrics = match args.metrics_listen {
         Some(listen) => {
             let serving = session.services.metrics.serve(listen).await;
@@ -171,7 +184,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     session.handle.stop();
     // Nothing depends on its last word.
     let _ = tokio::time::timeout(LAST_WORD, session.handle.ended()).await;
-    drop(session);
+    drop((web, session));
     server.shutdown().await;
     devcluster.stop().await;
     exit
@@ -206,11 +219,12 @@ async fn start(
     id: ApplicationId,
     manifest: Manifest,
     script: &Script,
+    runs_dir: Option<&Path>,
 ) -> Result<Session, Report> {
     let grants = grants(args.grants.as_deref())?;
     let cache = args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
     let sandbox = setup::sandbox(cache)?.with_overrides(grants.limits(args.limits.overrides()));
-    let runs = match &args.data_dir {
+    let runs = match runs_dir {
         Some(dir) => RunLog::open(dir).map_err(|error| Report::of("DataDirUnusable", &error))?,
         None => RunLog::in_memory(),
     };
@@ -248,6 +262,7 @@ async fn start(
         manifest,
         cluster,
         services,
+        handles: watch::Sender::new(handle.clone()),
         handle,
         notices: shown,
         timeout: args.timeout,

@@ -18,7 +18,7 @@ use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::{Recording, component_digest};
 use barbless_engine::{bundle, setup};
 use barbless_sandbox::{Component, Recorded, Sandbox};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cli::Replay;
 use crate::commands::{runs, test};
@@ -64,15 +64,56 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
     for note in &notes {
         tell(note);
     }
-    if let Some(why) = nothing_to_compare(&record.end) {
-        return match args.save_fixture {
-            Some(_) => Ok(Exit::Ok),
-            None => Err(Report::new("NothingToCompare", format!("run {} {why}", record.id))
-                .hint("replay another run of the hook, or save it as a test case: --save-fixture FILE")),
-        };
+    match require_result(&record) {
+        Err(_) if args.save_fixture.is_some() => return Ok(Exit::Ok),
+        result => result?,
     }
     let component = component_digest(&bytes);
-    let document = json!({
+    let document = document(&record, &component, &comparison);
+    output::document(args.output, &document, || text::print(&record, &component, &comparison, args.diff))?;
+    Ok(if comparison.is_identical() { Exit::Ok } else { Exit::Difference })
+}
+
+/// A run that was repeated with its own component.
+pub(crate) struct Repeated {
+    recording: Recording,
+    input: Arc<RunInput>,
+    outcome: RunOutcome,
+    told: Vec<String>,
+}
+
+impl Repeated {
+    pub(crate) async fn run(recording: Recording) -> Result<Self, Report> {
+        let id = recording.record.id;
+        let input = Arc::new(recording.input().ok_or_else(|| Recording::not_kept(id))?);
+        let bytes = recording.component().ok_or_else(|| {
+            Report::new("ComponentNotKept", format!("the component {} is not kept", recording.record.component))
+                .hint("run barbless replay with --package")
+        })?;
+        let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(recording.limits.clone());
+        let words = format!("the component of run {id}");
+        let (outcome, mut told) = run(&sandbox, bytes, &words, &input, &recording.exchanges).await?;
+        told.extend_from_slice(&recording.record.told);
+        Ok(Self { recording, input, outcome, told })
+    }
+
+    /// The document of `barbless replay`, redacted.
+    pub(crate) fn comparison(&self) -> Result<Value, Report> {
+        let record = &self.recording.record;
+        require_result(record)?;
+        let (recorded, replayed) = (Trace::of_record(record), Trace::of_outcome(&self.outcome, record));
+        Ok(document(record, &record.component, &Comparison::new(&recorded, &replayed, &self.input, &self.told, false)))
+    }
+
+    /// A file for `barbless test`. It is not redacted.
+    pub(crate) fn test_case(&self) -> Result<String, Report> {
+        let Recording { record, exchanges, .. } = &self.recording;
+        test::with_case("case.yaml", "", record, &self.input, exchanges, &self.outcome)
+    }
+}
+
+fn document(record: &RunRecord, component: &str, comparison: &Comparison) -> Value {
+    json!({
         "run": record.id,
         "application": record.application,
         "hook": record.hook,
@@ -80,9 +121,7 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
         "replayedComponent": component,
         "identical": comparison.is_identical(),
         "parts": comparison.parts,
-    });
-    output::document(args.output, &document, || text::print(&record, &component, &comparison, args.diff))?;
-    Ok(if comparison.is_identical() { Exit::Ok } else { Exit::Difference })
+    })
 }
 
 /// One line for people, on standard error.
@@ -92,13 +131,15 @@ fn tell(text: &str) {
     let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{text}\n"));
 }
 
-/// Why a run has nothing that a replay could be compared with.
-fn nothing_to_compare(end: &RunEnd) -> Option<&'static str> {
-    match end {
-        RunEnd::Cancelled { .. } => Some("was stopped before it finished, so it has no result"),
-        RunEnd::HostFault { .. } => Some("never started, so it has no result"),
-        _ => None,
-    }
+/// Refuses a run that has nothing that a replay could be compared with.
+fn require_result(record: &RunRecord) -> Result<(), Report> {
+    let why = match record.end {
+        RunEnd::Cancelled { .. } => "was stopped before it finished",
+        RunEnd::HostFault { .. } => "never started",
+        _ => return Ok(()),
+    };
+    Err(Report::new("NothingToCompare", format!("run {} {why}, so it has no result", record.id))
+        .hint("replay another run of the hook, or save it as a test case: --save-fixture FILE"))
 }
 
 /// The bytes of the component that is to run, and where they come from.

@@ -41,7 +41,7 @@ mod junit;
 mod rewrite;
 mod save;
 
-pub(crate) use save::save;
+pub(crate) use save::{save, with_case};
 
 /// Bytes of one file of cases, as of other files of a package.
 const FILE_BYTES: u64 = 1024 * 1024;

@@ -2,6 +2,7 @@
 
 mod access;
 mod history;
+pub(crate) mod web;
 
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
@@ -184,4 +185,23 @@ async fn secrets_are_masked_in_every_view_and_render_shows_what_is_applied() {
             assert_eq!(object.pointer(part), live.pointer(part));
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_tree_of_many_objects_shows_those_that_are_unlabelled_or_missing() {
+    let desk = Desk::new().await;
+    let stage = &desk.stage;
+    let many =
+        "{{- range until 12 }}\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: map-{{ . }} }}\n{{- end }}";
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/many.yaml", many));
+    let operator = desk.operator().await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    operator.stop().await;
+    stage.send("PATCH", "api/v1", "configmaps/map-1", &json!({"metadata": {"labels": null}})).await.unwrap();
+    stage.send("DELETE", "api/v1", "configmaps/map-2", &json!({})).await.unwrap();
+    let tree = desk.json("tree web", &["Missing"]).await;
+    let objects = tree["objects"].as_array().unwrap();
+    let missing = Vec::from_iter(objects.iter().filter(|it| it["health"]["status"] == "Missing").map(|it| &it["name"]));
+    assert_eq!((objects.len(), missing), (13, vec![&json!("map-2")]));
 }

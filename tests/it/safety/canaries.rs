@@ -6,6 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::operator::debug::Desk;
+use crate::operator::debug::web::WebUi;
 use crate::operator::observability::collector;
 use crate::operator::{Stage, eventually, plain};
 use crate::world::component;
@@ -69,6 +70,28 @@ async fn plant(stage: &Stage, name: &str) {
     stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
 }
 
+async fn assert_web_ui_is_clean(desk: &Desk, canaries: &[&str]) {
+    let (ui, namespace) = (WebUi::start(desk).await, desk.stage.api.namespace());
+    let root = format!("/api/v1/namespaces/{namespace}/applications/web");
+    let get = async |view: &str, evidence: &str| {
+        let document = ui.get(&format!("{root}{view}"), evidence).await;
+        assert_clean(&format!("the web UI's {view}"), &document.to_string(), canaries);
+        document["items"].as_array().cloned().unwrap_or_default()
+    };
+    for view in ["", "/status", "/why", "/tree", "/logs", "/queues", "/scheduler", "/snapshots"] {
+        get(view, "").await;
+    }
+    get("/dump", "spilled-by-server").await;
+    for revision in get("/history", "spilled-by-server").await {
+        get(&format!("/history?revision={}", revision["revision"]), "changes").await;
+    }
+    for run in get("/runs", "told").await {
+        get(&format!("/runs?run={}", run["run"]), "snapshotObjects").await;
+        let replay = json!({"action": "replay", "application": format!("{namespace}/web"), "run": run["run"]});
+        assert_clean("a replay", &ui.act(&replay).await.1.to_string(), canaries);
+    }
+}
+
 async fn no_output_has_a_canary(log_format: &str) {
     let desk = Desk::new().await;
     let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
@@ -80,7 +103,8 @@ async fn no_output_has_a_canary(log_format: &str) {
     stage.change("web", json!({"settingsFrom": [source]})).await;
     let (url, spans) = collector().await;
     let mut program = stage.program();
-    program.args(stage.arguments(&["--secure-listen=127.0.0.1:0", "--log-level=debug", log_format]));
+    let data = format!("--data-dir={}", stage.path("data").display());
+    program.args(stage.arguments(&["--secure-listen=127.0.0.1:0", "--log-level=debug", &data, log_format]));
     program.envs([
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*url),
         ("OTEL_BSP_SCHEDULE_DELAY", "50"),
@@ -121,6 +145,7 @@ async fn no_output_has_a_canary(log_format: &str) {
 
     let having = |text: String, part| if text.contains::<&str>(part) { Ok(text) } else { Err(text) };
     assert_clean("dump", &desk.shows("dump web -o json", &["/filtered"]).await, &canaries);
+    Box::pin(assert_web_ui_is_clean(&desk, &canaries)).await;
     let events =
         eventually("Events", async || having(json!(stage.list("Event", "").await).to_string(), "spilled")).await;
     assert_clean("an Event", &events, &canaries);

@@ -91,6 +91,8 @@ pub const AREAS: &[Area] = &[
             .fix("Change the object, or remove it from the case."),
         row("NothingToCompare", Failed, "The recorded run has no result that a replay can be compared with.")
             .fix("Replay another run, or use `--save-fixture`."),
+        row("RevisionNotFound", NotFound, "The release has no record of this revision.")
+            .fix("List the revisions with `barbless history`."),
         row("RunNotFound", NotFound, "There is no record of a run with this ID.")
             .fix("List the runs with `barbless runs`."),
         row("RunsDamaged", Failed, "The file of run records is damaged.")
@@ -106,8 +108,12 @@ pub const AREAS: &[Area] = &[
         row("BadAnswer", Failed, "The operator's response is not valid JSON."),
         row("BadImpersonation", Usage, "The request impersonates something other than one user and its groups."),
         row("BadQuery", Usage, "The query string of a request to the operator is invalid."),
+        row("BadToken", Denied, "A request to the web UI does not have the token of this start.")
+            .fix("Open the URL that `barbless ui` or `barbless dev` printed."),
         row("ConfirmationRequired", Usage, "`barbless approve` has shown the request, and nobody has confirmed it.")
             .fix("Run it on a terminal, or pass `--id` or `--yes`."),
+        row("ForeignOrigin", Denied, "A request to the web UI names another host, or comes from another site.")
+            .fix("Open the URL that `barbless ui` or `barbless dev` printed."),
         row("Forbidden", Failed, "RBAC does not allow the request, or a module's validating webhook rejected it.")
             .fix("For RBAC, bind the role that the message describes.").except("6 in commands that query the operator"),
         row("ModuleNotFound", NotFound, "There is no such Module.").fix("List them with `barbless get module/`."),
@@ -613,7 +619,7 @@ pub const AREAS: &[Area] = &[
         row("KubernetesVersionUnmet", Failed, "The Kubernetes version does not satisfy the package's constraint."),
         row("ModuleNotEnabled", Failed, "A required module is not enabled.")
             .fix("Enable it; `barbless scheduler` shows the requirements."),
-        row("ModuleUnlisted", Failed, "An installed module from a repository is no longer in the operator's configuration.")
+        row("ModuleUnlisted", Failed, "An installed module is no longer in the operator's configuration, or the operator has no modules directory.")
             .fix("List it in `modules` again, or disable it to remove it."),
         row("ModuleVersionUnmet", Failed,
             "The version of a required module does not satisfy the package's constraint."),

@@ -45,7 +45,7 @@ fn no_operator(namespace: &str, message: &str) -> Report {
         .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
 }
 
-pub(super) async fn ask(session: &Session<'_>, query: &Query) -> Result<Value, Report> {
+pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Report> {
     let config = configuration(session).await?;
     let count = match session.args.operator_address.is_some() || query.scope.has_modules() {
         true => 1,
@@ -83,7 +83,7 @@ fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value
     Ok(json!({"items": items}))
 }
 
-async fn ask_holder(session: &Session<'_>, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
+async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
     // Before the connection is made: a credential plugin may wait for the user.
     let mut request = with_credentials(config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
     let tls = config.rustls_client_config().map_err(|error| Report::of("BadKubeconfig", &error))?;
@@ -111,7 +111,7 @@ async fn ask_holder(session: &Session<'_>, config: &kube::Config, lease: &str, q
 
 /// The user's credentials with the operator's CA. Nothing else of the kubeconfig counts, least of all
 /// `insecure-skip-tls-verify`.
-async fn configuration(session: &Session<'_>) -> Result<kube::Config, Report> {
+async fn configuration(session: &Session) -> Result<kube::Config, Report> {
     let namespace = &session.args.operator_namespace;
     let bundle = TrustStore::new(session.cluster.clone(), namespace, None).bundle().await.map_err(refusal)?;
     let bundle = bundle.ok_or_else(|| no_operator(namespace, "no operator has published its CA"))?;
@@ -143,7 +143,7 @@ async fn with_credentials(config: &kube::Config, query: &Query) -> Result<Reques
     Ok(echo.oneshot(request).await?.into_body())
 }
 
-async fn dial(session: &Session<'_>, lease: &str) -> Result<Box<dyn Stream>, Report> {
+async fn dial(session: &Session, lease: &str) -> Result<Box<dyn Stream>, Report> {
     if let Some(address) = &session.args.operator_address {
         return direct(address).await;
     }

@@ -61,7 +61,7 @@ fn choose(history: &[Value], wanted: Option<u32>) -> Result<u32, Report> {
 }
 
 /// The operator removes the annotation when it is done, and leaves one that it refuses.
-async fn wait(session: &Session<'_>, scope: &Scope, revision: &str) -> Result<(), Report> {
+async fn wait(session: &Session, scope: &Scope, revision: &str) -> Result<(), Report> {
     loop {
         tokio::time::sleep(POLL).await;
         let object = status::application(&session.cluster, scope).await?;

@@ -1,37 +1,59 @@
 //! The cluster of a command, and who answers its query.
 
+use std::path::PathBuf;
+use std::sync::Arc;
+
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::format::MODULE;
 use barbless_engine::report::Report;
+use barbless_engine::run_store::Recording;
 use barbless_engine::setup;
-use barbless_operator::inspect_api::query::{Query, Scope, bad_name};
-use barbless_operator::inspect_api::status::Reader;
-use barbless_operator::inspect_api::why;
-use serde_json::Value;
+use barbless_operator::inspect_api::query::{Options, Query, Scope, View, bad_name};
+use barbless_operator::inspect_api::replica::Replica;
+use barbless_operator::inspect_api::status::{Operator, Reader};
+use barbless_operator::inspect_api::{leader, why};
+use clap::{Args as _, FromArgMatches as _};
+use serde_json::{Value, json};
 
 use super::client;
 use crate::cli::Connection;
 
-pub(super) struct Session<'a> {
-    pub(super) args: &'a Connection,
+pub(crate) struct Session {
+    pub(super) args: Connection,
     pub(super) config: Box<kube::Config>,
     pub(super) cluster: Cluster,
+    /// Answers in place of an operator.
+    local: Option<Arc<dyn Replica>>,
 }
 
-impl<'a> Session<'a> {
-    pub(super) async fn open(args: &'a Connection) -> Result<Self, Report> {
+impl Connection {
+    /// As if no flag were given.
+    pub(crate) fn from_environment() -> Result<Self, Report> {
+        let matches = Self::augment_args(clap::Command::new("barbless")).try_get_matches_from(["barbless"]);
+        matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(|it| Report::of("BadArguments", &it))
+    }
+}
+
+impl Session {
+    /// For applications that this process reconciles. `kubeconfig` is only for suggested commands.
+    pub(crate) fn local(replica: Arc<dyn Replica>, config: kube::Config, kubeconfig: PathBuf) -> Result<Self, Report> {
+        let args = Connection { kubeconfig: Some(kubeconfig), ..Connection::from_environment()? };
+        Ok(Self { args, config: Box::new(config), cluster: replica.services().cluster.clone(), local: Some(replica) })
+    }
+
+    pub(crate) async fn open(args: &Connection) -> Result<Self, Report> {
         let (mut config, _) = Box::pin(setup::kube_config(args.kubeconfig.as_deref(), args.context.as_deref())).await?;
         if let Some(user) = &args.as_user {
             config.auth_info.impersonate = Some(user.clone());
             config.auth_info.impersonate_groups = Some(args.as_group.clone());
         }
         let client = kube::Client::try_from(config.clone()).map_err(|error| Report::of("BadKubeconfig", &error))?;
-        Ok(Self { args, config: Box::new(config), cluster: Cluster::new(client) })
+        Ok(Self { args: args.clone(), config: Box::new(config), cluster: Cluster::new(client), local: None })
     }
 
     /// `NAME`, `NAMESPACE/NAME`, or `NAMESPACE.NAME` as logs have it; or `module/NAME`.
-    pub(super) fn one(&self, text: &str, flag: Option<&str>) -> Result<Scope, Report> {
+    pub(crate) fn one(&self, text: &str, flag: Option<&str>) -> Result<Scope, Report> {
         if let Some((MODULE, name)) = text.split_once('/') {
             return Scope::of_module(name);
         }
@@ -54,7 +76,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    pub(super) async fn ask(&self, query: &Query) -> Result<Value, Report> {
+    pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
         let reader = Reader {
             cluster: &self.cluster,
             operator_namespace: &self.args.operator_namespace,
@@ -62,9 +84,14 @@ impl<'a> Session<'a> {
             flags: &self.flags(),
         };
         self.within(async {
-            match Box::pin(reader.read(query)).await? {
-                Some(document) => Ok(document),
-                None => Box::pin(client::ask(self, query)).await,
+            match (Box::pin(reader.read(query)).await?, &self.local) {
+                (Some(mut document), Some(_)) if query.view == View::Status => {
+                    document["operator"] = json!(Operator::Running("barbless dev".to_owned()));
+                    Ok(document)
+                }
+                (Some(document), _) => Ok(document),
+                (None, None) => Box::pin(client::ask(self, query)).await,
+                (None, Some(replica)) => Box::pin(leader::document(&**replica, query)).await,
             }
         })
         .await
@@ -86,9 +113,41 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// The input of a run, which needs the verb `reveal`.
+    pub(crate) async fn recording(&self, scope: Scope, run: u64) -> Result<Recording, Report> {
+        let options = Options { run: Some(run), ..Options::default() };
+        serde_json::from_value(self.ask(&Query { scope, view: View::Recording, options }).await?).map_err(|_| {
+            Report::new("BadAnswer", "the operator's record cannot be read")
+                .hint("use the operator's version of barbless")
+        })
+    }
+
+    /// The cluster, and the flags that commands need to reach it.
+    pub(crate) fn describe(&self) -> Value {
+        let url = &self.config.cluster_url;
+        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        let mut flags = self.flags();
+        let Connection { operator_namespace, operator_address, operator_token_file, .. } = &self.args;
+        let namespace = Some(operator_namespace).filter(|it| *it != Connection::OPERATOR_NAMESPACE);
+        for (name, value) in [
+            ("namespace", namespace),
+            ("address", operator_address.as_ref()),
+            ("token-file", operator_token_file.as_ref()),
+        ] {
+            flags.extend(value.map(|it| format!(" --operator-{name} {}", why::quoted(it))));
+        }
+        let data_dir = self.local.as_ref().and_then(|it| it.data_dir());
+        let replay_flags = data_dir.map(|it| format!(" --data-dir {}", why::quoted(&it.display().to_string())));
+        json!({
+            "cluster": format!("{}{port}", url.host().unwrap_or_default()), "context": self.args.context,
+            "namespace": self.config.default_namespace, "replayFlags": replay_flags.as_ref().unwrap_or(&flags),
+            "flags": flags,
+        })
+    }
+
     /// What a suggested command needs to go to the same cluster as the same user.
     fn flags(&self) -> String {
-        let Connection { kubeconfig, context, as_user, as_group, .. } = self.args;
+        let Connection { kubeconfig, context, as_user, as_group, .. } = &self.args;
         let kubeconfig = kubeconfig.as_ref().map(|path| path.display().to_string());
         let flags = [
             ("kubeconfig", kubeconfig.as_slice()),

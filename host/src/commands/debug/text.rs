@@ -5,7 +5,7 @@ use barbless_engine::report::{Report, printable};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::output;
+use crate::{difference, output};
 use barbless_operator::inspect_api::status::subject;
 
 /// Characters of a cell, unless the table is wide.
@@ -137,6 +137,16 @@ pub(super) fn history(document: &Value, style: Style) -> String {
         ("DESCRIPTION", "/description"),
     ];
     table(list(&document["items"]), &columns, &[("OBJECTS", "/objects")], style)
+}
+
+pub(super) fn revision(document: &Value, style: Style) -> String {
+    let (mut text, mut budget) = (history(document, style), difference::Budget::default());
+    for change in list(&document["items"][0]["changes"]) {
+        let [before, after] = ["before", "after"].map(|side| Some(&change[side]).filter(|it| !it.is_null()));
+        text += &format!("\n{}\n", printable(text_of(&change["object"]), false));
+        difference::difference(&mut text, &difference::of(before, after, &mut budget), false);
+    }
+    text
 }
 
 pub(super) fn status(it: &Value, style: Style) -> String {

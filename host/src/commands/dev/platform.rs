@@ -13,12 +13,13 @@ use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup;
 use barbless_operator::config::{self, Config};
 use barbless_operator::controller::Operator;
-use barbless_operator::shared::LEASE;
+use barbless_operator::shared::{LEASE, Shared};
 use clap::{Args as _, FromArgMatches as _};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::{Connection, Dev, Output};
+use crate::commands::{debug, web};
 use crate::local_cluster;
 use crate::local_package::{MODULES_NAMESPACE, Script, build_hooks};
 use crate::local_platform::LocalPlatform;
@@ -39,7 +40,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
     let ui = Ui::new(args.output != Output::Table);
     let script = script(args)?;
-    let scratch = tempfile::tempdir().map_err(|error| Report::of("FileUnwritable", &error))?;
+    let (listener, scratch) = (super::web::listen(args).await?, super::web::scratch()?);
     let applications = args.package.join(PACKAGES).read_dir().into_iter().flatten().flatten().map(|it| it.path());
     let folders: Vec<_> = platform::packages(&args.package)?.into_iter().chain(applications).collect();
     let local = LocalPlatform::of_packages(
@@ -65,6 +66,13 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let operator = Box::pin(Operator::start(client, sandbox, config(args, &local, scratch.path())?)).await?;
     ui.heading(&format!("platform {}", args.package.display()));
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
+    let mut web = None;
+    if let Some(listener) = listener {
+        let mut config = kube::Config::new(server.url().parse().map_err(|it| Report::of("InternalError", &it))?);
+        config.default_namespace.clone_from(&args.namespace);
+        let session = debug::Session::local(Arc::<Shared>::clone(operator.shared()), config, kubeconfig)?;
+        ui.heading(&format!("│  web UI: {}", web.insert(web::Server::start(listener, session, true)?).url));
+    }
     let mut session = Box::pin(Session::open(args, Arc::clone(operator.shared()), ui, &script)).await?;
 
     let stop = CancellationToken::new();
@@ -86,7 +94,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
     let exit = if args.once { summary::conclude(&session, &result, begun) } else { result.map(|_| Exit::Ok) };
-    drop(session);
+    drop((web, session));
     server.shutdown().await;
     devcluster.stop().await;
     exit
@@ -128,7 +136,8 @@ fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Rep
         edition: args.edition.clone(),
         packages: Vec::from_iter(Some(args.package.join(PACKAGES)).filter(|it| it.is_dir())),
         config: Some(file),
-        data_dir: args.data_dir.clone(),
+        // The web UI needs stored runs to replay them.
+        data_dir: args.data_dir.clone().or_else(|| (!args.once).then(|| scratch.join("data"))),
         listen: args.metrics_listen,
         health: args.health.clone(),
         ..defaults

@@ -28,15 +28,27 @@ pub(crate) fn save(
     outcome: &RunOutcome,
 ) -> Result<(), Report> {
     let text = if path.exists() { read_text(path)? } else { String::new() };
+    rewrite::write(path, &with_case(&path.display().to_string(), &text, record, input, exchanges, outcome)?)
+}
+
+/// The text of a file of cases, with one more.
+pub(crate) fn with_case(
+    file: &str,
+    text: &str,
+    record: &RunRecord,
+    input: &RunInput,
+    exchanges: &[Exchange],
+    outcome: &RunOutcome,
+) -> Result<String, Report> {
     let bad = |problems: Vec<_>| Report::from(barbless_engine::report::failure_of(&problems)).exit(Exit::Usage);
-    let document = Document::parse(&path.display().to_string(), &text).map_err(bad)?;
+    let document = Document::parse(file, text).map_err(bad)?;
     let cases = case::parse(&document).map_err(bad)?;
     let base = format!("{} at {}, run {}", record.hook, record.trigger.as_str(), record.id);
     let taken = |name: &String| cases.iter().any(|case| case.name == *name);
     let names = (2_u32..).map(|number| format!("{base} ({number})"));
     let name = std::iter::once(base.clone()).chain(names).find(|name| !taken(name)).unwrap_or(base);
     let case = case_of(&name, input, exchanges, outcome)?;
-    rewrite::write(path, &rewrite::appended(&document, &text, &case)?)
+    rewrite::appended(&document, text, &case)
 }
 
 fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOutcome) -> Result<Value, Report> {

@@ -1,22 +1,17 @@
-//! Shows the permissions that a version requests and its plan, and creates the ApplicationApproval.
-
-use std::io::IsTerminal as _;
+//! The permissions that a version requests, and its plan.
 
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::format::{list, text_of};
-use barbless_engine::report::{Exit, Report, printable};
+use barbless_engine::report::{Report, printable};
 use barbless_operator::inspect_api::errors::refusal;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
 use barbless_operator::inspect_api::status;
 use serde_json::{Value, json};
 
-use crate::cli::{Approve, Listing};
-use crate::commands::debug::print;
 use crate::commands::debug::session::Session;
-use crate::output;
 
 /// A tenant may be able to write the status. So the ID and the text are computed here, from what will be approved.
 pub(super) fn request<'a>(
@@ -34,12 +29,7 @@ pub(super) fn request<'a>(
     }
 }
 
-pub(super) async fn review(
-    session: &Session<'_>,
-    args: &Approve,
-    request: &ApprovalRequest<'_>,
-    version: &str,
-) -> Result<Exit, Report> {
+pub(super) async fn review(session: &Session, request: &ApprovalRequest<'_>, version: &str) -> Result<Value, Report> {
     let (application, id) = (request.application, request.id());
     let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
     let changes = request
@@ -53,38 +43,13 @@ pub(super) async fn review(
         }
         Err(report) => json!({"unavailable": report.message, "hint": report.hint}),
     };
-    let mut document = json!({
+    Ok(json!({
         "namespace": application.namespace(), "name": application.name(), "id": id, "version": version,
         "spec": request.approval(), "changes": changes, "plan": plan, "approval": null,
-    });
-    let is_text = matches!(args.output, Listing::Table | Listing::Wide);
-    if is_text {
-        output::print(&text(&document))?;
-    }
-    if !args.dry_run {
-        if !(args.yes || args.id.is_some() || (is_text && confirm()?)) {
-            return Err(Report::new("ConfirmationRequired", "nothing was approved")
-                .hint(format!("to approve this request, run the command with --id {id}")));
-        }
-        document["approval"] =
-            session.within(async { session.cluster.approve(request).await.map_err(refusal) }).await?.into();
-    }
-    print(&document, args.output, true, |it, _| match it["approval"].as_str() {
-        Some(name) => format!("\napplicationapproval/{name} created\n"),
-        None => format!("\nTo approve it: barbless approve {} --id {}\n", status::subject(it), text_of(&it["id"])),
-    })
+    }))
 }
 
-fn confirm() -> Result<bool, Report> {
-    let (stdin, mut answer) = (std::io::stdin(), String::new());
-    if !stdin.is_terminal() {
-        return Ok(false);
-    }
-    output::print("\nApprove? [y/N] ")?;
-    Ok(stdin.read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes"))
-}
-
-fn text(document: &Value) -> String {
+pub(super) fn text(document: &Value) -> String {
     let (spec, changes, plan) = (&document["spec"], &document["changes"], &document["plan"]);
     let [package, repository, version] =
         [&spec["packageName"], &spec["packageRepositoryName"], &document["version"]].map(text_of);

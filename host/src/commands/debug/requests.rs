@@ -1,0 +1,85 @@
+//! Retry and skip: the annotations that ask the operator for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_engine::report::Report;
+use barbless_operator::inspect_api::errors::{not_found, refusal};
+use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
+use barbless_operator::inspect_api::{leader, status};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Session;
+use crate::output;
+
+/// How long `skip` waits for the leader to confirm the names of hooks.
+const CONFIRMATION: Duration = Duration::from_secs(10);
+
+/// New values of annotations; `None` removes one.
+type Annotations = BTreeMap<&'static str, Option<String>>;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Skip {
+    pub(super) hooks: Vec<String>,
+    pub(super) delete_hooks: bool,
+    pub(super) undo: bool,
+}
+
+pub(crate) async fn retry(session: &Session, scope: &Scope) -> Result<Value, Report> {
+    let now = jiff::Timestamp::now().to_string();
+    annotate(session, scope, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
+}
+
+pub(crate) async fn skip(session: &Session, scope: &Scope, skip: &Skip) -> Result<Value, Report> {
+    Box::pin(confirm_hooks(session, scope, skip)).await?;
+    annotate(session, scope, |requests| skips(skip, requests)).await
+}
+
+/// Only the leader knows the hooks. A skip must also work without it: the condition `RequestsAccepted` then tells.
+async fn confirm_hooks(session: &Session, scope: &Scope, skip: &Skip) -> Result<(), Report> {
+    for hook in skip.hooks.iter().filter(|_| !skip.undo) {
+        let options = Options { hook: Some(hook.clone()), tail: Some(0), ..Options::default() };
+        let query = Query { scope: scope.clone(), view: View::Logs, options };
+        match tokio::time::timeout(CONFIRMATION, session.ask(&query)).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(report)) if report.code == leader::NO_SUCH_HOOK => return Err(report),
+            _ => {
+                output::tell("the operator has not confirmed these names; barbless status will show unknown ones");
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn skips(skip: &Skip, requests: Requests) -> Annotations {
+    let undo_all = skip.undo && skip.hooks.is_empty() && !skip.delete_hooks;
+    let mut hooks = BTreeSet::from_iter(requests.skip_hooks);
+    if skip.undo {
+        hooks.retain(|hook| !undo_all && !skip.hooks.contains(hook));
+    } else {
+        hooks.extend(skip.hooks.iter().cloned());
+    }
+    let mut annotations = Annotations::new();
+    if undo_all || !skip.hooks.is_empty() {
+        annotations.insert(SKIP_HOOKS, (!hooks.is_empty()).then(|| Vec::from_iter(hooks).join(",")));
+    }
+    if undo_all || skip.delete_hooks {
+        annotations.insert(SKIP_DELETE_HOOKS, (!skip.undo).then(|| "true".to_owned()));
+    }
+    annotations
+}
+
+async fn annotate(
+    session: &Session,
+    scope: &Scope,
+    change: impl Fn(Requests) -> Annotations + Sync,
+) -> Result<Value, Report> {
+    let id = status::identity(scope, &session.within(status::application(&session.cluster, scope)).await?)?;
+    let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
+    let annotations = written.await?.ok_or_else(|| not_found(scope))?;
+    Ok(json!({"namespace": scope.namespace(), "name": id.name(), "annotations": annotations}))
+}

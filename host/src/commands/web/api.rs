@@ -1,0 +1,141 @@
+//! The requests of the page. Each is answered by the code of a command.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use axum::extract::{self, State};
+use axum::http::Uri;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use barbless_engine::report::{Exit, Report};
+use barbless_operator::inspect_api::query::{Options, Query, Scope, View, encode_error};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use crate::commands::debug::approve::Pending;
+use crate::commands::debug::{Session, requests};
+use crate::commands::replay::Repeated;
+
+struct Api {
+    session: Session,
+    is_dev: bool,
+    stopped: CancellationToken,
+    /// A replay compiles and runs a component.
+    replays: Semaphore,
+}
+
+#[derive(Deserialize)]
+struct Request {
+    application: String,
+    #[serde(flatten)]
+    action: Action,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "action", rename_all = "camelCase")]
+enum Action {
+    Retry,
+    Skip(requests::Skip),
+    /// `id` is that of the request that the user has reviewed.
+    Approve {
+        id: String,
+    },
+    Replay {
+        run: u64,
+    },
+    TestCase {
+        run: u64,
+    },
+}
+
+pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken) -> Router {
+    let inspect = async |api, uri: Uri| answer(api, async move |api| api.inspect(&uri).await).await;
+    let review = async |api, extract::Query(query)| answer(api, async move |api| api.review(&query).await).await;
+    Router::new()
+        .route("/api/v1/{*path}", get(inspect))
+        .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.describe())))
+        .route("/api/ui/modules", get(async |api| answer(api, Api::modules).await))
+        .route("/api/ui/review", get(review))
+        .route(
+            "/api/ui/actions",
+            post(async |api, body: Bytes| answer(api, async move |api| api.act(&body).await).await),
+        )
+        .with_state(Arc::new(Api { session, is_dev, stopped, replays: Semaphore::new(1) }))
+}
+
+/// Works on a thread of its own, because redaction and reading stored runs block.
+async fn answer(
+    State(api): State<Arc<Api>>,
+    work: impl AsyncFnOnce(&Api) -> Result<Value, Report> + Send + 'static,
+) -> Response {
+    let runtime = tokio::runtime::Handle::current();
+    let done =
+        tokio::task::spawn_blocking(move || runtime.block_on(api.stopped.run_until_cancelled(Box::pin(work(&api)))));
+    let result = done.await.unwrap_or_else(|error| Some(Err(Report::of("InternalError", &error))));
+    match result.unwrap_or_else(|| Err(Report::new("Interrupted", "barbless is stopping"))).map_err(encode_error) {
+        Ok(document) => Json(document).into_response(),
+        Err((status, document)) => (status, Json(document)).into_response(),
+    }
+}
+
+impl Api {
+    fn describe(&self) -> Value {
+        let mut document = self.session.describe();
+        document["version"] = env!("CARGO_PKG_VERSION").into();
+        document["dev"] = self.is_dev.into();
+        document
+    }
+
+    async fn inspect(&self, uri: &Uri) -> Result<Value, Report> {
+        let query = Query::parse(uri)?;
+        if query.reveals() {
+            return Err(Report::new("Forbidden", "the web UI does not show secrets")
+                .hint("use a command with --show-secrets")
+                .exit(Exit::Denied));
+        }
+        self.session.ask(&query).await
+    }
+
+    async fn modules(&self) -> Result<Value, Report> {
+        let query = Query { scope: Scope::Modules, view: View::Applications, options: Options::default() };
+        match self.session.ask(&query).await {
+            // The CRD is not installed.
+            Err(report) if report.exit == Exit::NotFound => Ok(json!({"items": []})),
+            result => result,
+        }
+    }
+
+    async fn review(&self, query: &BTreeMap<String, String>) -> Result<Value, Report> {
+        let scope = self.session.one(query.get("application").map_or("", String::as_str), None)?;
+        Pending::read(&self.session, &scope, None).await?.review(&self.session).await
+    }
+
+    async fn act(&self, body: &[u8]) -> Result<Value, Report> {
+        let Request { application, action } =
+            serde_json::from_slice(body).map_err(|error| Report::of("BadQuery", &error))?;
+        let (session, scope) = (&self.session, self.session.one(&application, None)?);
+        match action {
+            Action::Retry => requests::retry(session, &scope).await,
+            Action::Skip(skip) => requests::skip(session, &scope, &skip).await,
+            Action::Approve { id } => {
+                let mut document = json!({"id": id});
+                Pending::read(session, &scope, Some(&id)).await?.approve(session, &mut document).await?;
+                Ok(document)
+            }
+            Action::Replay { run } => self.repeat(scope, run).await?.comparison(),
+            Action::TestCase { run } => {
+                let content = self.repeat(scope, run).await?.test_case()?;
+                Ok(json!({"fileName": format!("run-{run}.yaml"), "content": content}))
+            }
+        }
+    }
+
+    async fn repeat(&self, scope: Scope, run: u64) -> Result<Repeated, Report> {
+        let _permit = self.replays.acquire().await;
+        Box::pin(Repeated::run(self.session.recording(scope, run).await?)).await
+    }
+}

@@ -1,0 +1,122 @@
+//! The server of the web UI. The page is tested in `tests/web`.
+
+use std::process::Stdio;
+
+use reqwest::{Method, RequestBuilder};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+
+use super::*;
+
+/// A running `barbless ui`.
+pub(crate) struct WebUi {
+    origin: String,
+    token: String,
+    _process: tokio::process::Child,
+}
+
+impl WebUi {
+    pub(crate) async fn start(desk: &Desk) -> Self {
+        let mut process = desk.program().arg("ui").stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let url = BufReader::new(process.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
+        let (origin, token) = url.split_once("/#token=").unwrap();
+        Self { origin: origin.to_owned(), token: token.to_owned(), _process: process }
+    }
+
+    fn request(&self, method: Method, path: &str) -> RequestBuilder {
+        reqwest::Client::builder().no_proxy().build().unwrap().request(method, format!("{}{path}", self.origin))
+    }
+
+    /// Waits for a response that has this text.
+    pub(crate) async fn get(&self, path: &str, part: &str) -> Value {
+        eventually(&format!("{path} to show {part}"), async || {
+            match send(self.request(Method::GET, path).bearer_auth(&self.token)).await {
+                (200, document) if document.to_string().contains(part) => Ok(document),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await
+    }
+
+    pub(crate) async fn act(&self, action: &Value) -> (u16, Value) {
+        send(self.request(Method::POST, "/api/ui/actions").bearer_auth(&self.token).body(action.to_string())).await
+    }
+}
+
+async fn send(request: RequestBuilder) -> (u16, Value) {
+    let response = request.send().await.unwrap();
+    (response.status().as_u16(), serde_json::from_str(&response.text().await.unwrap()).unwrap_or_default())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_page_with_the_token_of_this_start_is_served() {
+    let desk = Desk::new().await;
+    let (ui, other) = (WebUi::start(&desk).await, WebUi::start(&desk).await);
+    let session = || ui.request(Method::GET, "/api/ui/session");
+    let trusted = || session().bearer_auth(&ui.token);
+    let secrets = |path: &str| ui.request(Method::GET, path).bearer_auth(&ui.token);
+    for (request, status, reason) in [
+        (trusted().header("origin", &ui.origin), 200, None),
+        (trusted().header("host", "localhost:1").header("origin", "http://localhost:1"), 200, None),
+        (session(), 401, Some("BadToken")),
+        (session().bearer_auth(&other.token), 401, Some("BadToken")),
+        (ui.request(Method::POST, "/api/ui/actions"), 401, Some("BadToken")),
+        (trusted().header("origin", &other.origin), 403, Some("ForeignOrigin")),
+        (trusted().header("origin", "null"), 403, Some("ForeignOrigin")),
+        (trusted().header("host", "127.0.0.1.example.org"), 403, Some("ForeignOrigin")),
+        (ui.request(Method::GET, "/").header("host", "example.org"), 403, Some("ForeignOrigin")),
+        (secrets("/api/v1/dump?showSecrets=true"), 403, Some("Forbidden")),
+        (secrets("/api/v1/recording?run=1"), 403, Some("Forbidden")),
+    ] {
+        let (actual, document) = send(request).await;
+        assert_eq!((actual, document["reason"].as_str()), (status, reason), "{document}");
+    }
+    let page = ui.request(Method::GET, "/").send().await.unwrap();
+    assert!(page.headers()["content-security-policy"].to_str().unwrap().starts_with("default-src 'none'"));
+    assert!(page.text().await.unwrap().contains("app.js"));
+    let (exit, text) = desk.run("ui --listen 0.0.0.0:0").await;
+    assert!(exit == 2 && text.contains("not a loopback address"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_shows_its_limits_and_values_and_the_dump_who_set_them() {
+    let desk = Desk::new().await;
+    let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
+    let schema = "{type: object, properties: {word: {type: string}}}";
+    let manifest = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]";
+    let mut source =
+        plain("shop", "1.0.0", manifest).with("values.yaml", "internal: {}").with("openapi/settings.yaml", schema);
+    source.insert("hooks/typical.wasm", component("tests/guests/typical.wasm")).unwrap();
+    stage.publish(&source);
+    let peer = json!({"metadata": {"name": "friend", "labels": {"peer": "true"}}, "data": {"a": "b"}});
+    stage.send("POST", "api/v1", "configmaps", &peer).await.unwrap();
+    let data = format!("--data-dir={}", stage.path("data").display());
+    let _operator = stage.operator_on(stage.api.router(), &[SECURE, &data]).await;
+    stage.install("web", "shop", json!({"word": "first"})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"settings": {"word": "second"}})).await;
+    let (ui, root) = (WebUi::start(&desk).await, format!("/api/v1/namespaces/{namespace}/applications/web"));
+
+    let dump = ui.get(&format!("{root}/dump"), r#""word":"second"}"#).await["items"][0].take();
+    assert!(dump["steps"].as_array().unwrap().iter().any(|it| it["what"] == "render templates"), "{}", dump["steps"]);
+    let origins = dump["valueOrigins"].as_array().unwrap();
+    let hook = origins.iter().find(|it| it["pointer"] == "/internal/word").unwrap()["hook"].as_str().unwrap();
+    let last_run = async |hook: &str, part: &str| {
+        eventually("the run", async || {
+            let id = ui.get(&format!("{root}/runs?hook={hook}&tail=1"), "run").await["items"][0]["run"].take();
+            let run = ui.get(&format!("{root}/runs?run={id}"), "run").await;
+            if run.to_string().contains(part) { Ok(run) } else { Err(run.to_string()) }
+        })
+        .await
+    };
+    let run = last_run(hook, r#""after":"second""#).await;
+    let change = json!({"pointer": "/internal/word", "before": "first", "after": "second"});
+    assert!(run["valuesDiff"].as_array().unwrap().contains(&change), "{run}");
+    assert_eq!(run["limits"]["memoryBytes"], barbless_domain::limits::GuestLimits::default().memory_bytes);
+    let run = last_run("peers", "snapshotObjects").await;
+    assert_eq!(run["snapshotObjects"]["peers"][0]["name"], "friend");
+    assert!(!run["snapshotObjects"].to_string().contains("redacted"), "{run}");
+
+    let application = format!("{namespace}/web");
+    let (status, refusal) = ui.act(&json!({"action": "approve", "application": application})).await;
+    assert_eq!((status, &refusal["reason"]), (400, &json!("BadQuery")), "an approval names its request");
+}
