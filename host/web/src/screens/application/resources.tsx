@@ -2,8 +2,8 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { Tree, TreeObject } from "../../api/documents";
-import { useResource } from "../../api/resource";
-import { type Subject, apiPath, spelled } from "../../api/subject";
+import type { Resource } from "../../api/resource";
+import { type Subject, spelled } from "../../api/subject";
 import { CliFooter, Kubectl } from "../../components/command";
 import { Search } from "../../components/filters";
 import { Icon } from "../../components/icon";
@@ -18,6 +18,8 @@ import { type Branch, branchOf } from "./tree-layout";
 
 /** There can be a note for each object that the user may not read. */
 const NOTES_MAX = 5;
+/** Below a tree of more objects, the details would be out of view, so they stick to the bottom of the window. */
+const FITTING_MAX = 6;
 
 function rootOf({ application, objects }: Tree): TreeObject {
   const { namespace, name, created, state, message } = application;
@@ -61,8 +63,7 @@ function Details({ object, onClose }: { object: TreeObject; onClose: () => void 
   );
 }
 
-export function Resources({ subject }: { subject: Subject }) {
-  const tree = useResource<Tree>(apiPath(subject, "tree"));
+export function Resources({ subject, tree }: { subject: Subject; tree: Resource<Tree> }) {
   const search = useFilters()("q");
   const [selected, setSelected] = useState<string>();
   const root = useMemo(() => tree.data && branchOf(rootOf(tree.data), search), [tree.data, search]);
@@ -82,7 +83,7 @@ export function Resources({ subject }: { subject: Subject }) {
               <p class="note">The command below prints {notes.length - NOTES_MAX} more notes.</p>
             )}
             {root?.children.length ? (
-              <div>
+              <div class={root.size > FITTING_MAX ? "tall" : undefined}>
                 <TreeGraph root={root} selected={selected} onSelect={setSelected} />
                 {details && <Details object={details.object} onClose={() => setSelected(undefined)} />}
               </div>

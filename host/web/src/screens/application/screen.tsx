@@ -1,7 +1,7 @@
 // One application or module: its header, the diagnosis, and the tabs below.
 
-import { useState } from "preact/hooks";
-import type { Diagnosis, Status } from "../../api/documents";
+import { useRef, useState } from "preact/hooks";
+import type { Diagnosis, Status, Tree } from "../../api/documents";
 import { useResource } from "../../api/resource";
 import { type Subject, apiPath, pageOf, spelled } from "../../api/subject";
 import { RetryDialog, SkipDialog, UnskipDialog } from "../../components/actions";
@@ -99,7 +99,11 @@ function Notices({ subject, status, onUnskip }: { subject: Subject; status: Stat
 
 export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: string }) {
   const status = useResource<Status>(apiPath(subject, "status"));
-  const why = useResource<Diagnosis>(apiPath(subject, "why"));
+  const tree = useResource<Tree>(tab === "resources" ? apiPath(subject, "tree") : null);
+  // Both views read every object. A link to the resources gets its tree first.
+  const mayDiagnose = useRef(false);
+  mayDiagnose.current ||= tab !== "resources" || Boolean(tree.data ?? tree.error);
+  const why = useResource<Diagnosis>(mayDiagnose.current ? apiPath(subject, "why") : null);
   const [dialog, setDialog] = useState<"retry" | "skip" | "unskip">();
   const close = () => setDialog(undefined);
   const current = TABS.find(({ path }) => path === tab) ?? TABS[0];
@@ -146,7 +150,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
               ))}
             </nav>
             <div class="stack tab-content">
-              <current.Content subject={subject} status={it} />
+              <current.Content subject={subject} status={it} tree={tree} />
             </div>
           </>
         )}
