@@ -161,3 +161,16 @@ async fn a_hook_that_waits_for_a_response_holds_no_permit() {
     let (outcome, exchanges) = prepared.run_with(&input, &AfterAnotherRun(prepared.clone())).await;
     assert_eq!((outcome.end.to_string().as_str(), exchanges.len()), ("HttpFailed: the other succeeded", 1));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_web_ui_of_dev_shows_a_denied_request_without_its_query() {
+    let (folder, scratch) = (package(), tempfile::tempdir().unwrap());
+    let settings = json!({"action": "http", "method": "GET", "url": "http://localhost:1/path?key=hunter2"});
+    write(&folder.path().join("dev.yaml"), json!({"settings": settings}).to_string());
+    let mut dev = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    dev.arg("dev").arg(folder.path()).arg("--name=web").env("TMPDIR", scratch.path());
+    let ui = crate::operator::debug::web::WebUi::of(&mut dev).await;
+    let run = ui.get("/api/v1/namespaces/default/applications/web/runs?run=1", "requests").await;
+    let request = &run["requests"][0];
+    assert_eq!((&request["summary"], &request["denied"]), (&json!("GET http://localhost:1/path?…"), &json!(true)));
+}

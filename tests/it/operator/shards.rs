@@ -60,6 +60,10 @@ async fn commands_find_the_replica_of_a_namespace() {
     }
     assert_eq!([&first, &second].map(|it| it.shared.fleet.handles().len()), [1, 1]);
     desk.shows("runs -A", &[&namespaces[0], &namespaces[1]]).await;
+    let ui = super::debug::web::WebUi::start(&desk).await;
+    for namespace in &namespaces {
+        ui.get("/api/v1/scheduler", &format!(r#""namespace":"{namespace}""#)).await;
+    }
     assert!(desk.run("runs 1 -A").await.1.contains("ShardRequired"));
     let address = second.shared.config.https.secure_listen.unwrap();
     let elsewhere = &namespaces[first.shared.held_shards()[0].index as usize];

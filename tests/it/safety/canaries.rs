@@ -82,7 +82,7 @@ async fn assert_web_ui_is_clean(desk: &Desk, canaries: &[&str]) {
         get(view, "").await;
     }
     get("/dump", "spilled-by-server").await;
-    for revision in get("/history", "spilled-by-server").await {
+    for revision in get("/history", "could not be applied").await {
         get(&format!("/history?revision={}", revision["revision"]), "changes").await;
     }
     for run in get("/runs", "told").await {

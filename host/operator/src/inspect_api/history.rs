@@ -13,33 +13,45 @@ use serde_json::{Value, json};
 use super::errors::refusal;
 use super::query::Options;
 
-/// Oldest first; or one revision, with what it changed.
-pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, options: &Options) -> Result<Value, Report> {
+/// Oldest first.
+pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, show_secrets: bool) -> Result<Value, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
-    let redactor = Redactor::default();
-    history.iter().for_each(|record| redactor.add_record(record, None));
-    let secrets = if options.show_secrets { Secrets::shown().into() } else { redactor.secrets() };
-    let item = |record: &Record| {
-        json!({
-            "revision": record.revision, "status": record.status.as_str(), "package": record.package.0,
-            "version": record.package.1, "updated": record.last_deployed.map(|it| format!("{it:.0}")),
-            "rollbackOf": record.rollback_of, "objects": record.objects.len(),
-            // The description of a failed revision is an error, which can quote anything.
-            "description": secrets.mask_text(&record.description),
-        })
-    };
-    let Some(revision) = options.revision else {
-        return Ok(json!({"items": Value::from_iter(history.iter().map(item))}));
-    };
-    let record = history.iter().find(|it| it.revision == revision).ok_or_else(|| {
-        Report::new("RevisionNotFound", format!("there is no record of revision {revision}"))
+    Ok(json!({"items": Value::from_iter(history.iter().map(|record| item(record, show_secrets)))}))
+}
+
+/// One revision, with what it changed. `known` are the secrets that only the reconciler has seen, such as lookups.
+pub(super) async fn revision(
+    cluster: &Cluster,
+    id: &ApplicationId,
+    options: &Options,
+    known: &Secrets,
+) -> Result<Value, Report> {
+    let history = cluster.release_history(id).await.map_err(refusal)?;
+    let record = history.iter().find(|it| Some(it.revision) == options.revision).ok_or_else(|| {
+        Report::new("RevisionNotFound", "there is no record of this revision")
             .hint("barbless history lists the revisions")
     })?;
-    let previous = history.iter().rfind(|it| it.revision < revision);
-    let mut item = item(record);
+    let redactor = Redactor::default();
+    history.iter().for_each(|record| redactor.add_record(record, None));
+    let secrets = if options.show_secrets { Secrets::shown() } else { known.union(&redactor.secrets()) };
+    let previous = history.iter().rfind(|it| it.revision < record.revision);
+    let mut item = item(record, options.show_secrets);
     item["comparedWith"] = json!(previous.map(|it| it.revision));
     item["changes"] = changes(previous, record, &secrets);
-    Ok(json!({"items": [item]}))
+    Ok(item)
+}
+
+fn item(record: &Record, show_secrets: bool) -> Value {
+    // The details of an error can quote anything, including secrets that no record has.
+    let description = match record.description.split_once(": ").filter(|_| !show_secrets) {
+        Some((summary, _)) => format!("{summary}: (details redacted)"),
+        None => record.description.clone(),
+    };
+    json!({
+        "revision": record.revision, "status": record.status.as_str(), "package": record.package.0,
+        "version": record.package.1, "updated": record.last_deployed.map(|it| format!("{it:.0}")),
+        "rollbackOf": record.rollback_of, "objects": record.objects.len(), "description": description,
+    })
 }
 
 fn changes(previous: Option<&Record>, record: &Record, secrets: &Secrets) -> Value {

@@ -126,6 +126,9 @@ async fn items_of(
             vec![item]
         }
         (View::Render, Some(it)) => it.manifests(&secrets),
+        (View::History, Some(_)) => {
+            vec![Box::pin(super::history::revision(&replica.services().cluster, id, options, &secrets)).await?]
+        }
         (View::Approval, Some(_)) => Vec::from_iter(plan),
         (View::Dump, Some(it)) => {
             let mut item = it.dump(&secrets);

@@ -94,9 +94,9 @@ impl Reader<'_> {
                 };
                 Ok(secrets(&application, &tree.rendered).mask_documents(None, Some(&document)).1)
             }
-            View::History => {
+            View::History if options.revision.is_none() => {
                 let id = identity(scope, &application(self.cluster, scope).await?)?;
-                super::history::document(self.cluster, &id, options).await.map(Some)
+                super::history::document(self.cluster, &id, options.show_secrets).await.map(Some)
             }
             _ => Ok(None),
         }

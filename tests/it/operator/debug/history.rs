@@ -21,7 +21,8 @@ async fn rollback_restores_a_revision_of_the_history() {
     stage.shows("web", "version", json!("2.0.0")).await;
     stage.ready("web").await;
     desk.shows("history web", &["REVISION", "superseded", "1.0.0", "deployed", "2.0.0"]).await;
-    desk.shows("history web --revision 2", &["ConfigMap/web-config", "-  version: 1.0.0", "+  version: 2.0.0"]).await;
+    desk.shows("history web --revision 2", &["ConfigMap/web-config", "-  version: \"1.0.0", "+  version: \"2.0.0"])
+        .await;
     assert_eq!(desk.run("history web --revision 9").await.0, 5);
     let (exit, text) = desk.run("rollback web 9").await;
     assert!(exit != 0 && text.contains("NoSuchRevision"), "{text}");

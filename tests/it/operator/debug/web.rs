@@ -1,13 +1,10 @@
 //! The server of the web UI. The page is tested in `tests/web`.
 
-use std::process::Stdio;
-
 use reqwest::{Method, RequestBuilder};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::*;
 
-/// A running `barbless ui`.
+/// A running `barbless ui` or `barbless dev`.
 pub(crate) struct WebUi {
     origin: String,
     token: String,
@@ -16,10 +13,22 @@ pub(crate) struct WebUi {
 
 impl WebUi {
     pub(crate) async fn start(desk: &Desk) -> Self {
-        let mut process = desk.program().arg("ui").stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-        let url = BufReader::new(process.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
-        let (origin, token) = url.split_once("/#token=").unwrap();
-        Self { origin: origin.to_owned(), token: token.to_owned(), _process: process }
+        Self::of(desk.program().arg("ui")).await
+    }
+
+    /// Starts a command that prints the URL.
+    pub(crate) async fn of(command: &mut tokio::process::Command) -> Self {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let file = log.reopen().unwrap();
+        let process = command.stdout(file.try_clone().unwrap()).stderr(file).kill_on_drop(true).spawn().unwrap();
+        let (origin, token) = eventually("the URL", async || {
+            let text = std::fs::read_to_string(&log).unwrap();
+            let url = text.split_whitespace().find_map(|it| it.split_once("/#token=")).filter(|it| it.1.len() == 48);
+            url.map(|(origin, token)| (origin.to_owned(), token.to_owned())).ok_or(text.clone())
+        })
+        .await;
+        Self { origin, token, _process: process }
     }
 
     fn request(&self, method: Method, path: &str) -> RequestBuilder {
