@@ -107,9 +107,13 @@ pub fn without_ignored(source: &PackageSource) -> Result<PackageSource, Report> 
         source.get(".helmignore").unwrap_or_default(),
     ));
     let rules = rules.map_err(|why| Report::new("BadIgnoreFile", why).at(".helmignore"))?;
+    let is_read = |path: &str| match source.get(barbless_domain::package::MODULE_MANIFEST) {
+        Some(_) => checkout::is_read_by_host(path),
+        None => path.split('/').next().is_some_and(|first| READ_BY_HOST.contains(&first)),
+    };
     let mut kept = PackageSource::new();
     for (path, bytes) in source.iter() {
-        if !rules.ignores(path) || path.split('/').next().is_some_and(|first| READ_BY_HOST.contains(&first)) {
+        if !rules.ignores(path) || is_read(path) {
             kept.insert(path, bytes.to_vec()).map_err(|problem| Report::new(&problem.reason, problem.to_string()))?;
         }
     }
@@ -316,6 +320,13 @@ mod tests {
             .with("hooks/a.wasm", "")
             .with("README.md", "");
         assert_eq!(without_ignored(&kept.clone().with("id_rsa", "").with("notes/a", "")), Ok(kept));
+    }
+
+    #[test]
+    fn a_module_is_published_with_the_crds_and_the_manifest_that_helm_ignores() {
+        let module =
+            PackageSource::new().with(".helmignore", "crds\n*.yaml").with("module.yaml", "").with("crds/a.yaml", "");
+        assert_eq!(without_ignored(&module.clone().with("werf.yaml", "")), Ok(module));
     }
 
     #[test]

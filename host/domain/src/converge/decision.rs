@@ -79,7 +79,9 @@ impl Decision {
             let global = platform.values.get(&key).and_then(Value::as_bool);
             let mut why_not = match (switch(id), global) {
                 (Some(false), _) => Some(SWITCHED_OFF.to_owned()),
-                _ if !module.available => Some("this edition of the platform does not have it".to_owned()),
+                _ if !module.available => {
+                    Some("this edition of the platform does not have it: see its `accessibility`".to_owned())
+                }
                 (None, Some(false)) => Some(format!("the global value {key} disables it")),
                 (None, None) if !module.in_bundle && !required.contains(&&module.name) => {
                     Some("it is not in the bundle, and no ModuleConfig enables it".to_owned())

@@ -39,7 +39,7 @@ impl Exclusions {
     }
 }
 
-fn is_read_by_host(path: &str) -> bool {
+pub(super) fn is_read_by_host(path: &str) -> bool {
     let first = path.split('/').next().unwrap_or_default();
     READ_BY_HOST.contains(&first) || [MODULE_MANIFEST, CHART, "crds", "enabled"].contains(&first)
 }
