@@ -183,7 +183,12 @@ impl Secrets {
         let masked = |document: Option<Value>| {
             document.map(|mut document| {
                 for place in places {
-                    place.visit(&mut document, &mut |leaf| *leaf = Value::String(REDACTED.to_owned()));
+                    place.visit(&mut document, &mut |leaf| {
+                        // A second pass keeps the signs of a change.
+                        if *leaf != BEFORE && *leaf != AFTER {
+                            *leaf = Value::String(REDACTED.to_owned());
+                        }
+                    });
                 }
                 self.mask_elsewhere(&mut document);
                 document
@@ -260,7 +265,8 @@ fn longest_first(texts: BTreeSet<String>) -> Vec<String> {
 pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
     let mut plain = |text: &str| {
         // Text of many lines is shown line by line in other documents.
-        for part in text.lines().map(str::trim).chain([text]) {
+        let lines = || text.lines().map(str::trim);
+        for part in lines().chain([text]).chain(lines().filter_map(assigned_secret)) {
             if part.len() < LEARNT_BYTES_MIN {
                 continue;
             }
@@ -278,6 +284,12 @@ pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
     if let Some(decoded) = STANDARD.decode(text.trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok()) {
         plain(&decoded);
     }
+}
+
+/// The value of a line of a configuration file, such as `password=…` or `"token": "…",`, if its key says that it is secret.
+fn assigned_secret(line: &str) -> Option<&str> {
+    let (key, value) = line.split_once(['=', ':'])?;
+    is_secret_name(key).then(|| value.trim_matches([' ', '\t', '"', '\'', ',', ';']))
 }
 
 /// Where in a document secrets are.
@@ -484,12 +496,27 @@ fn named_in(map: &mut Map<String, Value>, act: &mut dyn FnMut(&mut Value)) {
 fn is_secret_name(key: &str) -> bool {
     let plain: String = key.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
     let names_a_secret = plain.starts_with("existing") && plain.ends_with("secret");
-    !names_a_secret && SECRET_NAMES.iter().any(|name| plain.ends_with(name))
+    plain == "pass" || (!names_a_secret && SECRET_NAMES.iter().any(|name| plain.ends_with(name)))
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+
+    #[test]
+    fn a_password_in_a_configuration_file_of_a_secret_is_found_by_itself() {
+        let file = "[client]\nhost=db.example.org\npassword = \"Supplied456\"\n";
+        let secrets = super::Secrets::of([&json!({"kind": "Secret", "stringData": {"my.cnf": file}})], []);
+        assert_eq!(secrets.mask_text("Supplied456 at db.example.org"), "(redacted) at db.example.org");
+    }
+
+    #[test]
+    fn a_changed_secret_still_differs_after_a_second_pass() {
+        let secrets = super::Secrets::default();
+        let (before, after) = secrets.mask_documents(Some(&json!({"pass": "a"})), Some(&json!({"pass": "b"})));
+        let again = secrets.mask_documents(None, Some(&json!([before, after]))).1;
+        assert_eq!(again, Some(json!([{"pass": "(redacted: before)"}, {"pass": "(redacted: after)"}])));
+    }
 
     use super::*;
 
