@@ -188,14 +188,15 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
     let told = CancellationToken::new();
     let busy = Arc::new(told.clone().drop_guard());
     let writer = Arc::clone(&busy);
-    let writing = report::write_statuses(Arc::clone(&context), statuses);
+    // Both futures are made inside their tasks: one that is moved in, or that takes `self`, is stored twice.
+    let written = Arc::clone(&context);
     tokio::spawn(async move {
-        writing.await;
+        report::write_statuses(written, statuses).await;
         drop(writer);
     });
     let (stop, drain) = (CancellationToken::new(), CancellationToken::new());
     let inspected = Arc::downgrade(&context);
-    let driver = Driver {
+    let mut driver = Driver {
         spans: spans::Spans::new(context.instance.id.clone(), context.services.metrics.clone()),
         context,
         state,
@@ -208,7 +209,7 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
         busy,
         _exported: exported,
     };
-    tokio::spawn(driver.run());
+    tokio::spawn(async move { driver.run().await });
     Handle { context: inspected, events, state: shown, objects, stop, drain, told }
 }
 
@@ -292,7 +293,7 @@ impl Stop {
 }
 
 impl Driver {
-    async fn run(mut self) {
+    async fn run(&mut self) {
         let mut platform = self.context.services.platform.clone();
         let mut known = platform.borrow_and_update().clone();
         // A module hears of changes from its scheduler.

@@ -105,7 +105,8 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
                 problem,
                 memory: SnapshotMemory::new(context, &all_bytes),
             };
-            tasks.spawn(watched.run(selection, tell, opened.clone()));
+            let opened = opened.clone();
+            tasks.spawn(async move { watched.run(&selection, tell, opened).await });
         }
     }
     tasks.spawn(schedules(Arc::clone(context), Arc::clone(&package), opened));
@@ -231,7 +232,7 @@ impl Interruption {
 }
 
 impl Watched {
-    async fn run(self, selection: Selection, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
+    async fn run(&self, selection: &Selection, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
         let mut tell = Some(tell);
         let mut held: Vec<Change> = Vec::new();
         let mut list = Listing::default();

@@ -28,6 +28,7 @@ impl Steps {
         if self.0.len() == STEPS {
             self.0.pop_front();
         }
+        self.0.reserve_exact(1);
         let outcome = outcome[..outcome.floor_char_boundary(OUTCOME_BYTES)].into();
         let started_unix_ms = super::now().0.saturating_sub(ms);
         self.0.push_back(Step { what: what.into(), outcome, started_unix_ms, ms, failed });
