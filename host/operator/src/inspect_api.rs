@@ -102,8 +102,13 @@ async fn in_time(work: impl Future<Output = Result<Value, Report>>) -> Result<Va
 }
 
 async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
-    let reader =
-        Reader { cluster: &shared.cluster, operator_namespace: &shared.config.namespace, as_user: false, flags: "" };
+    let reader = Reader {
+        cluster: &shared.cluster,
+        operator_namespace: &shared.config.namespace,
+        as_user: false,
+        is_dev: false,
+        flags: "",
+    };
     if let Some(document) = Box::pin(reader.read(query)).await? {
         return Ok(document);
     }

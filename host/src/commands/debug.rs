@@ -17,11 +17,13 @@ use serde_json::{Value, json};
 
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
 use crate::output;
+pub(crate) use dev_client::DEV_TOKEN_PREFIX;
 pub(crate) use session::Session;
 use text::Style;
 
 pub(crate) mod approve;
 mod client;
+mod dev_client;
 pub(crate) mod requests;
 mod rollback;
 mod session;

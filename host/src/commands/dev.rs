@@ -131,7 +131,9 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let scratch = listener.as_ref().map(|_| web::scratch()).transpose()?;
     let [kubeconfig, data_dir] = [(&args.kubeconfig, "kubeconfig"), (&args.data_dir, "data")]
         .map(|(given, name)| given.clone().or_else(|| Some(scratch.as_ref()?.path().join(name))));
-    let (devcluster, server) = serve(args, kubeconfig.as_deref()).await?;
+    // No operator runs, so the kubeconfig tells commands where this process answers.
+    let token = listener.as_ref().map(|it| format!("{}{}", super::debug::DEV_TOKEN_PREFIX, it.url));
+    let (devcluster, server) = serve(args, kubeconfig.as_deref(), token.as_deref()).await?;
     ui.heading(&format!("{id}: package {} {}", manifest.name, manifest.version));
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
@@ -191,7 +193,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
 }
 
 /// Starts the Kubernetes API.
-async fn serve(args: &Dev, kubeconfig: Option<&Path>) -> Result<(DevCluster, Server), Report> {
+async fn serve(args: &Dev, kubeconfig: Option<&Path>, token: Option<&str>) -> Result<(DevCluster, Server), Report> {
     let devcluster = local_cluster::start(args.data_dir.as_deref(), true).await?;
     devcluster.skip_simulated_webhooks();
     let server = devcluster
@@ -199,7 +201,7 @@ async fn serve(args: &Dev, kubeconfig: Option<&Path>) -> Result<(DevCluster, Ser
         .await
         .map_err(|error| Report::of("ListenFailed", &error).hint("use another --listen address, or port 0"))?;
     if let Some(path) = kubeconfig {
-        local_cluster::write_kubeconfig(path, &server.kubeconfig(None))?;
+        local_cluster::write_kubeconfig(path, &server.kubeconfig(token))?;
     }
     Ok((devcluster, server))
 }

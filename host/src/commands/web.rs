@@ -28,31 +28,39 @@ pub(crate) struct Server {
 
 /// `barbless ui`
 pub(crate) async fn command(args: &cli::Ui) -> Result<Exit, Report> {
-    let listener = listen(args.listen, "--listen").await?;
-    let server = Server::start(listener, Session::open(&args.connection).await?, false)?;
+    let endpoint = listen(args.listen, "--listen").await?;
+    let server = Server::start(endpoint, Session::open(&args.connection).await?, false);
     output::print(&format!("{}\n", server.url))?;
     interrupted().await;
     Ok(Exit::Ok)
 }
 
+/// A bound port and its token.
+pub(crate) struct Endpoint {
+    listener: TcpListener,
+    token: String,
+    /// With the token in the fragment, which is not sent in requests or referrers.
+    pub(crate) url: String,
+}
+
 /// `flag` is named in errors.
-pub(crate) async fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, Report> {
+pub(crate) async fn listen(address: SocketAddr, flag: &str) -> Result<Endpoint, Report> {
     if !address.ip().is_loopback() {
         return Err(Report::new("BadArguments", format!("{} is not a loopback address", address.ip())).at(flag).hint(
             "the web UI acts with your credentials and has no TLS; use 127.0.0.1, and ssh -L to reach it remotely",
         ));
     }
-    TcpListener::bind(address)
-        .await
-        .map_err(|error| Report::of("ListenFailed", &error).hint(format!("use another {flag} address, or port 0")))
+    let failed = |error| Report::of("ListenFailed", &error).hint(format!("use another {flag} address, or port 0"));
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let mut token = [0; 24];
+    getrandom::fill(&mut token).map_err(|error| Report::new("InternalError", error.to_string()))?;
+    let token = hex::encode(token);
+    let url = format!("http://{}/#token={token}", listener.local_addr().map_err(failed)?);
+    Ok(Endpoint { listener, token, url })
 }
 
 impl Server {
-    pub(crate) fn start(listener: TcpListener, session: Session, is_dev: bool) -> Result<Self, Report> {
-        let address = listener.local_addr().map_err(|error| Report::of("ListenFailed", &error))?;
-        let mut token = [0; 24];
-        getrandom::fill(&mut token).map_err(|error| Report::new("InternalError", error.to_string()))?;
-        let token = hex::encode(token);
+    pub(crate) fn start(Endpoint { listener, token, url }: Endpoint, session: Session, is_dev: bool) -> Self {
         let stopped = CancellationToken::new();
         let router = Router::new()
             .merge(api::router(session, is_dev, stopped.clone()))
@@ -63,11 +71,6 @@ impl Server {
                 tracing::error!(%error, "the web UI has stopped");
             }
         });
-        // A fragment is not sent in requests or referrers.
-        Ok(Self {
-            url: format!("http://{address}/#token={token}"),
-            _task: AbortOnDropHandle::new(task),
-            _requests: stopped.drop_guard(),
-        })
+        Self { url, _task: AbortOnDropHandle::new(task), _requests: stopped.drop_guard() }
     }
 }

@@ -28,6 +28,8 @@ pub struct Reader<'a> {
     pub operator_namespace: &'a str,
     /// The cluster is asked with the rights of the user. The operator does not lend its own for the logs of containers.
     pub as_user: bool,
+    /// `barbless dev` reconciles, which may have no Lease.
+    pub is_dev: bool,
     /// Appended to suggested commands.
     pub flags: &'a str,
 }
@@ -103,7 +105,10 @@ impl Reader<'_> {
     }
 
     /// The replica that reconciles a namespace, or else the leader.
-    pub(super) async fn operator(&self, reconciled: Option<&str>) -> Operator {
+    pub async fn operator(&self, reconciled: Option<&str>) -> Operator {
+        if self.is_dev {
+            return Operator::Running("barbless dev".to_owned());
+        }
         let namespace = self.operator_namespace;
         let lease = match routing::shard_count(self.cluster, namespace).await {
             Ok(count) => routing::lease_of(reconciled, count),

@@ -62,7 +62,14 @@ pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Repor
     let mut answers = Vec::new();
     for index in 0..count {
         let query = Query { options: Options { shard: Some(index), ..query.options.clone() }, ..query.clone() };
-        answers.push(Box::pin(ask_holder(session, &config, &Shard::lease_name(index), &query)).await);
+        let answer = Box::pin(ask_holder(session, &config, &Shard::lease_name(index), &query)).await;
+        answers.push(answer.map_err(|report| match report.code.as_str() {
+            "OperatorUnreachable" | "ShardNotHeld" => {
+                let hint = "another replica takes it over when its Lease expires; the namespaces of other shards can be selected now";
+                Report { message: format!("shard {index}: {}", report.message), ..report }.hint(hint)
+            }
+            _ => report,
+        }));
     }
     merge(query, answers)
 }
@@ -97,6 +104,13 @@ async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query
             Report::of("OperatorNotVerified", &error)
                 .hint("no credentials were sent; check --operator-namespace and --operator-address")
         })?;
+    exchange(stream, request).await
+}
+
+pub(super) async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    request: Request<Body>,
+) -> Result<Value, Report> {
     let exchange = async {
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection);

@@ -11,12 +11,13 @@ use barbless_engine::run_store::Recording;
 use barbless_engine::setup;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, bad_name};
 use barbless_operator::inspect_api::replica::Replica;
-use barbless_operator::inspect_api::status::{Operator, Reader};
+use barbless_operator::inspect_api::status::Reader;
 use barbless_operator::inspect_api::{leader, why};
 use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Value, json};
 
 use super::client;
+use super::dev_client::DevClient;
 use crate::cli::Connection;
 
 pub(crate) struct Session {
@@ -76,25 +77,32 @@ impl Session {
         }
     }
 
-    pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
-        let reader = Reader {
+    fn reader<'a>(&'a self, flags: &'a str) -> Reader<'a> {
+        let is_dev = self.local.is_some() || DevClient::of(&self.config).is_some();
+        Reader {
             cluster: &self.cluster,
             operator_namespace: &self.args.operator_namespace,
             as_user: true,
-            flags: &self.flags(),
-        };
+            is_dev,
+            flags,
+        }
+    }
+
+    pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
         self.within(async {
-            match (Box::pin(reader.read(query)).await?, &self.local) {
-                (Some(mut document), Some(_)) if query.view == View::Status => {
-                    document["operator"] = json!(Operator::Running("barbless dev".to_owned()));
-                    Ok(document)
-                }
-                (Some(document), _) => Ok(document),
-                (None, None) => Box::pin(client::ask(self, query)).await,
-                (None, Some(replica)) => Box::pin(leader::document(&**replica, query)).await,
+            match (Box::pin(self.reader(&self.flags()).read(query)).await?, &self.local, DevClient::of(&self.config)) {
+                (Some(document), ..) => Ok(document),
+                (None, Some(replica), _) => Box::pin(leader::document(&**replica, query)).await,
+                (None, None, Some(dev)) => Box::pin(dev.ask(query)).await,
+                (None, None, None) => Box::pin(client::ask(self, query)).await,
             }
         })
         .await
+    }
+
+    /// Whether there is a leader.
+    pub(crate) async fn operator(&self) -> Value {
+        json!(self.reader("").operator(None).await)
     }
 
     /// Within `--request-timeout`.
@@ -136,12 +144,9 @@ impl Session {
         ] {
             flags.extend(value.map(|it| format!(" --operator-{name} {}", why::quoted(it))));
         }
-        let data_dir = self.local.as_ref().and_then(|it| it.data_dir());
-        let replay_flags = data_dir.map(|it| format!(" --data-dir {}", why::quoted(&it.display().to_string())));
         json!({
             "cluster": format!("{}{port}", url.host().unwrap_or_default()), "context": self.args.context,
-            "namespace": self.config.default_namespace, "replayFlags": replay_flags.as_ref().unwrap_or(&flags),
-            "flags": flags,
+            "namespace": self.config.default_namespace, "flags": flags,
         })
     }
 

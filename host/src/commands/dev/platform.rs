@@ -57,7 +57,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     }
 
     let kubeconfig = args.kubeconfig.clone().unwrap_or_else(|| scratch.path().join("kubeconfig"));
-    let (devcluster, server) = super::serve(args, Some(&kubeconfig)).await?;
+    let (devcluster, server) = super::serve(args, Some(&kubeconfig), None).await?;
     let client = local_cluster::client_of(&devcluster);
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
     let sandbox =
@@ -71,7 +71,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
         let mut config = kube::Config::new(server.url().parse().map_err(|it| Report::of("InternalError", &it))?);
         config.default_namespace.clone_from(&args.namespace);
         let session = debug::Session::local(Arc::<Shared>::clone(operator.shared()), config, kubeconfig)?;
-        ui.heading(&format!("│  web UI: {}", web.insert(web::Server::start(listener, session, true)?).url));
+        ui.heading(&format!("│  web UI: {}", web.insert(web::Server::start(listener, session, true)).url));
     }
     let mut session = Box::pin(Session::open(args, Arc::clone(operator.shared()), ui, &script)).await?;
 

@@ -9,14 +9,13 @@ use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::replica::Replica;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::cli::Dev;
 use crate::commands::{debug, web};
 
 /// `--once` serves no UI.
-pub(super) async fn listen(args: &Dev) -> Result<Option<TcpListener>, Report> {
+pub(super) async fn listen(args: &Dev) -> Result<Option<web::Endpoint>, Report> {
     if args.once { Ok(None) } else { web::listen(args.ui_listen, "--ui-listen").await.map(Some) }
 }
 
@@ -54,10 +53,10 @@ impl Replica for Local {
 
 impl Local {
     /// `api` is the URL of the development cluster.
-    pub(super) fn serve(self, listener: TcpListener, api: &str, kubeconfig: PathBuf) -> Result<web::Server, Report> {
+    pub(super) fn serve(self, endpoint: web::Endpoint, api: &str, kubeconfig: PathBuf) -> Result<web::Server, Report> {
         let url = api.parse().map_err(|error| Report::of("InternalError", &error))?;
         let mut config = kube::Config::new(url);
         self.id.namespace().clone_into(&mut config.default_namespace);
-        web::Server::start(listener, debug::Session::local(Arc::new(self), config, kubeconfig)?, true)
+        Ok(web::Server::start(endpoint, debug::Session::local(Arc::new(self), config, kubeconfig)?, true))
     }
 }

@@ -59,6 +59,7 @@ pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken)
         .route("/api/v1/{*path}", get(inspect))
         .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.describe())))
         .route("/api/ui/modules", get(async |api| answer(api, Api::modules).await))
+        .route("/api/ui/operator", get(async |api| answer(api, async |api| Ok(api.session.operator().await)).await))
         .route("/api/ui/review", get(review))
         .route(
             "/api/ui/actions",
@@ -92,7 +93,8 @@ impl Api {
 
     async fn inspect(&self, uri: &Uri) -> Result<Value, Report> {
         let query = Query::parse(uri)?;
-        if query.reveals() {
+        // Commands reach `barbless dev` here, and its cluster hides nothing from any client.
+        if query.reveals() && !self.is_dev {
             return Err(Report::new("Forbidden", "the web UI does not show secrets")
                 .hint("use a command with --show-secrets")
                 .exit(Exit::Denied));

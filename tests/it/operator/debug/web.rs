@@ -129,3 +129,29 @@ async fn a_run_shows_its_limits_and_values_and_the_dump_who_set_them() {
     let (status, refusal) = ui.act(&json!({"action": "approve", "application": application})).await;
     assert_eq!((status, &refusal["reason"]), (400, &json!("BadQuery")), "an approval names its request");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_reach_dev_through_its_kubeconfig() {
+    let folder = tempfile::tempdir().unwrap();
+    let (package, kubeconfig) = (folder.path().join("shop"), folder.path().join("kubeconfig"));
+    for (path, bytes) in plain("shop", "1.0.0", "").with("templates/config.yaml", "").iter() {
+        std::fs::create_dir_all(package.join(path).parent().unwrap()).unwrap();
+        std::fs::write(package.join(path), bytes).unwrap();
+    }
+    let program = || {
+        let mut program = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+        program.env("KUBECONFIG", &kubeconfig).env("TMPDIR", folder.path());
+        program
+    };
+    let ui = WebUi::of(program().arg("dev").arg(&package).arg("--kubeconfig").arg(&kubeconfig)).await;
+    ui.get("/api/v1/applications", r#""ready":true"#).await;
+    for (line, part) in [
+        ("dump shop --show-secrets", "render templates"),
+        ("history shop --revision 1", "deployed"),
+        ("status shop", "barbless dev"),
+        ("why shop -o json", r#""notes": []"#),
+    ] {
+        let (exit, text) = outcome(&mut program(), line).await;
+        assert!(exit == 0 && text.contains(part), "{line}: {text}");
+    }
+}

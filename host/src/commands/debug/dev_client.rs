@@ -1,0 +1,40 @@
+//! Asks `barbless dev` of one package, which has no operator. The token of its kubeconfig is the URL of its web UI.
+
+use std::net::SocketAddr;
+
+use axum::body::Body;
+use axum::http::{Request, header};
+use barbless_engine::report::Report;
+use barbless_operator::inspect_api::query::Query;
+use secrecy::ExposeSecret as _;
+use serde_json::Value;
+use tokio::net::TcpStream;
+
+pub(crate) const DEV_TOKEN_PREFIX: &str = "barbless-dev:";
+
+pub(super) struct DevClient {
+    address: SocketAddr,
+    token: String,
+}
+
+impl DevClient {
+    /// `None` for any other kubeconfig.
+    pub(super) fn of(config: &kube::Config) -> Option<Self> {
+        let url = config.auth_info.token.as_ref()?.expose_secret().strip_prefix(DEV_TOKEN_PREFIX)?;
+        let (address, token) = url.strip_prefix("http://")?.split_once("/#token=")?;
+        let address = address.parse().ok().filter(|it: &SocketAddr| it.ip().is_loopback())?;
+        Some(Self { address, token: token.to_owned() })
+    }
+
+    pub(super) async fn ask(&self, query: &Query) -> Result<Value, Report> {
+        let request = Request::get(query.uri())
+            .header(header::HOST, self.address.to_string())
+            .header(header::AUTHORIZATION, format!("Bearer {}", self.token))
+            .body(Body::empty());
+        let request = request.map_err(|error| Report::of("BadKubeconfig", &error))?;
+        let stream = TcpStream::connect(self.address).await;
+        let stream =
+            stream.map_err(|it| Report::of("OperatorUnreachable", &it).hint("is barbless dev still running?"))?;
+        super::client::exchange(stream, request).await
+    }
+}
