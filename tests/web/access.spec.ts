@@ -1,6 +1,7 @@
 // What a user sees without a permission, a token or a server.
 
-import { expect, go, open, region, test } from "./support/fixtures";
+import { Cluster } from "./support/cluster";
+import { expect, go, open, region, settled, test } from "./support/fixtures";
 
 const read = (...resources: string[]) => ({ apiGroups: ["deckhouse.io"], resources, verbs: ["get", "list"] });
 
@@ -78,4 +79,32 @@ test("a missing application, run or page is reported", async ({ page, cluster, u
   await expect(page.getByText("there is no record of run 999999")).toBeVisible();
   await go(page, "%zz");
   await expect(page.getByRole("heading", { name: "Page not found" })).toBeVisible();
+});
+
+test("the list says when the operator is down", async ({ page, workspace }) => {
+  const cluster = new Cluster();
+  try {
+    await cluster.startApiServer();
+    const metadata = { namespace: "barbless-system", name: "barbless" };
+    await cluster.apply({
+      apiVersion: "coordination.k8s.io/v1",
+      kind: "Lease",
+      metadata,
+      spec: { holderIdentity: "" },
+    });
+    await open(page, await workspace.serve("ui", "--kubeconfig", cluster.kubeconfig));
+    await expect(page.getByRole("main")).toContainText("The operator is downnobody holds the Lease");
+  } finally {
+    await cluster.remove();
+  }
+});
+
+test("queues that cannot be loaded are not called idle", async ({ page, ui }) => {
+  await page.route("**/api/ui/modules", (route) => route.fulfill({ json: { items: [{ name: "a" }] } }));
+  await page.route("**/api/v1/modules/*", (route) => route.fulfill({ json: { items: [] } }));
+  await page.route("**/api/v1/queues", (route) => route.fulfill({ status: 500, json: { message: "shard 1 is down" } }));
+  await open(page, ui, "queues");
+  await expect(page.getByText("shard 1 is down")).toBeVisible();
+  await settled(page);
+  await expect(page.getByText("All queues are idle")).toBeHidden();
 });

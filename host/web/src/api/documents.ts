@@ -11,7 +11,6 @@ export interface Session {
   context: string | null;
   namespace: string;
   flags: string;
-  replayFlags: string;
   version: string;
   dev: boolean;
 }

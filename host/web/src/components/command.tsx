@@ -52,9 +52,7 @@ export function Command({ line }: { line: string }) {
 
 /** A `barbless` command, with the flags that make it reach the same cluster as this page. */
 export function Cli({ words }: { words: (string | number)[] }) {
-  const { flags, replayFlags } = useSession();
-  const readsRuns = ["runs", "logs", "replay"].includes(`${words[0]}`);
-  return <Command line={shell("barbless", ...words) + (readsRuns ? replayFlags : flags)} />;
+  return <Command line={shell("barbless", ...words) + useSession().flags} />;
 }
 
 /** A `kubectl` command for the same cluster. kubectl has none of the flags that locate the operator. */

@@ -10,6 +10,7 @@ import { FallbackNote, NamespaceInput, Search, Select } from "../components/filt
 import { Icon } from "../components/icon";
 import { Empty, PageHeader } from "../components/layout";
 import { Loaded, Warning } from "../components/loaded";
+import { OperatorNotice } from "../components/operator-notice";
 import { Paged } from "../components/paging";
 import { State, TONES, toneOf, toneOfResult } from "../components/state";
 import { type Column, Table } from "../components/table";
@@ -180,6 +181,7 @@ export function ApplicationsScreen() {
             <Select name="kind" label="Kind" all="Any kind" options={["Application", "Module"]} />
           )}
         </div>
+        <OperatorNotice />
         <FallbackNote fallback={applications.fallback} />
         {onlyModules && <Warning error={applications.error} title="Applications are not shown" />}
         {!modules.error?.isForbidden && <Warning error={modules.error} title="Cannot load the modules" />}

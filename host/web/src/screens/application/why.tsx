@@ -89,7 +89,8 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
   const hasFindings = hasCauses || (!isReady && Boolean(diagnosis?.tip || diagnosis?.next.length));
   const [open, setOpen] = useState(true);
   const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
-  const ready = hasCauses ? "Ready, but something needs attention" : diagnosis ? "Ready. No problems found." : "Ready.";
+  const isClean = diagnosis?.notes.length === 0;
+  const ready = hasCauses ? "Ready, but something needs attention" : isClean ? "Ready. No problems found." : "Ready.";
   return (
     <section class={`card why ${tone}`} aria-label="Diagnosis">
       <div class="why-header">

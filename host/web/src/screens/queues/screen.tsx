@@ -13,7 +13,7 @@ import { Schedules } from "./schedules";
 
 /** Either part may be forbidden while the other is not. */
 function joined<T>(applications: Resource<List<T>>, modules: Resource<List<T>>): Resource<List<T>> {
-  if (!applications.data && !(applications.error && modules.data)) return applications;
+  if (!applications.data && !(applications.error?.isForbidden && modules.data)) return applications;
   return {
     data: { items: [...(applications.data?.items ?? []), ...(modules.data?.items ?? [])] },
     error: applications.error,
