@@ -41,6 +41,18 @@ export function Version({ row }: { row: Pick<Row, "version" | "currentVersion"> 
   );
 }
 
+export const PACKAGE_COLUMN: Column<Row> = {
+  title: "Package",
+  cell: (row) => (
+    <>
+      {row.package}{" "}
+      <span class="muted">
+        <Version row={row} />
+      </span>
+    </>
+  ),
+};
+
 const COLUMNS: Column<Row>[] = [
   {
     title: "Name",
@@ -69,17 +81,7 @@ const COLUMNS: Column<Row>[] = [
     ),
   },
   { title: "Health", cell: (row) => row.health && <State state={row.health} quiet /> },
-  {
-    title: "Package",
-    cell: (row) => (
-      <>
-        {row.package}{" "}
-        <span class="muted">
-          <Version row={row} />
-        </span>
-      </>
-    ),
-  },
+  PACKAGE_COLUMN,
   {
     title: "Last run",
     cell: ({ lastRun, ...row }) =>

@@ -12,7 +12,7 @@ import { State } from "../components/state";
 import { type Column, Table } from "../components/table";
 import { matches } from "../format";
 import { useFilters } from "../router";
-import { Version } from "./applications";
+import { PACKAGE_COLUMN } from "./applications";
 
 const COLUMNS: Column<Row>[] = [
   {
@@ -31,17 +31,7 @@ const COLUMNS: Column<Row>[] = [
     title: "Waits for",
     cell: (row) => <State tone="warn" state={row.pending === "deletion" ? "Deletion" : "Permissions"} />,
   },
-  {
-    title: "Package",
-    cell: (row) => (
-      <>
-        {row.package}{" "}
-        <span class="muted">
-          <Version row={row} />
-        </span>
-      </>
-    ),
-  },
+  PACKAGE_COLUMN,
 ];
 
 export function ReviewsScreen() {

@@ -89,6 +89,7 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
   const hasFindings = hasCauses || (!isReady && Boolean(diagnosis?.tip || diagnosis?.next.length));
   const [open, setOpen] = useState(true);
   const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
+  const state = status.state.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
   const isClean = diagnosis?.notes.length === 0;
   const ready = hasCauses ? "Ready, but something needs attention" : isClean ? "Ready. No problems found." : "Ready.";
   return (
@@ -96,7 +97,7 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
       <div class="why-header">
         <Icon name={tone} />
         <div class="grow">
-          <h2>{isReady ? ready : `Why it is ${status.state.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase()}`}</h2>
+          <h2>{isReady ? ready : `Why it ${status.state === "Failed" ? "has" : "is"} ${state}`}</h2>
           {status.message && <p class="message">{status.message}</p>}
           {diagnosis?.notes.map((note, index) => (
             <p key={index} class="message muted">
