@@ -61,7 +61,7 @@ fn sources(members: &[Member], member: &Member) -> Vec<PathBuf> {
         for entry in std::fs::read_dir(&folder).expect("a source folder can be read") {
             let path = entry.expect("a source folder can be read").path();
             if path.is_dir() {
-                if !path.ends_with("target") && !others.contains(path.as_path()) {
+                if !path.ends_with("target") && !path.ends_with("node_modules") && !others.contains(path.as_path()) {
                     folders.push(path);
                 }
             } else if path.extension().is_some_and(|extension| extension == "rs") {
