@@ -320,6 +320,7 @@ impl Programs {
         let kubeconfig = self.write("kubeconfig", &self.kubeconfig())?;
         let folder = |name: &str| self.state.join(name).to_string_lossy().into_owned();
         let certificates = folder("certificates");
+        let egress = self.write("egress.json", &egress_selector(&folder("egress.sock")).to_string())?;
         let mut supervisor = Supervisor::start(&self.state)?;
         let etcd_runs = supervisor.run(
             &self.programs.join("etcd"),
@@ -347,6 +348,7 @@ impl Programs {
                 format!("--service-account-key-file={public}"),
                 format!("--service-account-signing-key-file={private}"),
                 "--service-cluster-ip-range=10.96.0.0/16".to_owned(),
+                format!("--egress-selector-config-file={egress}"),
                 "--allow-privileged=true".to_owned(),
                 // Pods get no tokens: nothing runs that could use them.
                 "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition".to_owned(),
@@ -386,6 +388,15 @@ impl Programs {
         )?;
         Ok((supervisor, [etcd_runs, api_runs]))
     }
+}
+
+/// Sends the API server's connections to Services, Pods and nodes to a proxy at `socket`, where nothing listens. Their
+/// addresses are not on this machine, so a direct connection could reach a stranger. Webhooks with a `url` are still
+/// called directly.
+fn egress_selector(socket: &str) -> Value {
+    let connection = json!({"proxyProtocol": "HTTPConnect", "transport": {"uds": {"udsName": socket}}});
+    json!({"apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
+        "egressSelections": [{"name": "cluster", "connection": connection}]})
 }
 
 /// A new pair of keys for the tokens of service accounts: the private one and the public one, as PEM.

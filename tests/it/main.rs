@@ -11,6 +11,8 @@ mod compat;
 mod completions;
 mod connections;
 mod deckhouse;
+#[path = "envtest/egress.rs"]
+mod egress;
 mod fixtures;
 mod health;
 mod hooks;
