@@ -3,6 +3,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+# The context has no repository, so pass the commit that `barbless --version` prints.
+ARG BARBLESS_COMMIT
 RUN cargo build --release --locked -p barbless
 # `ldd` says which libraries, the loader included; `--parents` keeps their paths.
 RUN mkdir -p /out/usr/local/bin /out/data /out/tmp \

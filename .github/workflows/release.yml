@@ -100,7 +100,7 @@ jobs:
           persist-credentials: false
       - name: Build the image
         run: |
-          docker build --tag "barbless:$ARCH" \
+          docker build --tag "barbless:$ARCH" --build-arg "BARBLESS_COMMIT=$GITHUB_SHA" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --label "org.opencontainers.image.revision=$GITHUB_SHA" \
             --label "org.opencontainers.image.version=${GITHUB_REF_NAME#v}" .

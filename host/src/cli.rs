@@ -25,7 +25,7 @@ pub use permissions::Permissions;
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
-#[command(name = "barbless", version, about, propagate_version = true)]
+#[command(name = "barbless", version = env!("BARBLESS_VERSION"), about, propagate_version = true)]
 #[command(
     after_help = "Exit codes: 0 success, 1 failure, 2 usage error, 3 a difference was found, 4 timed out, 5 not found, 6 \
          denied, 7 checks failed, 130 interrupted.\nData goes to standard output, everything else to standard error."

@@ -34,4 +34,5 @@ mod safety;
 mod std_crates;
 mod target;
 mod targets;
+mod version;
 mod world;
