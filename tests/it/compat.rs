@@ -1,8 +1,11 @@
-//! What release 0.1.0 stored and offered still works. See `docs/reference/compatibility.md`.
+//! What earlier releases stored and offered still works. See `docs/reference/compatibility.md`.
 
+mod authority;
 mod interfaces;
 #[path = "../compat/0.1.0/library.rs"]
-mod library;
+mod library_0_1_0;
+#[path = "../compat/0.1.1/library.rs"]
+mod library_0_1_1;
 mod stored;
 
 use std::path::PathBuf;
@@ -23,17 +26,30 @@ use crate::cli::{barbless, text};
 use crate::operator::{condition, eventually};
 use crate::world::{root, sandbox};
 
-/// The released component whose hook `token` generates `internal.token`, and the rest of its package.
-pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
-    let mut source = barbless::bundle::read(&fixture("package")).unwrap();
-    source
-        .insert("hooks/compat-hooks.wasm", std::fs::read(RecordedState::unpack().path("compat-hooks.wasm")).unwrap())
-        .unwrap();
-    source
+/// A folder of `tests/compat`.
+#[derive(Clone, Copy)]
+struct Release {
+    version: &'static str,
+    /// The namespace of the operator that wrote its state.
+    operator_namespace: &'static str,
 }
 
-fn fixture(name: &str) -> PathBuf {
-    root().join("tests/compat/0.1.0").join(name)
+const V0_1_0: Release = Release { version: "0.1.0", operator_namespace: "default" };
+const V0_1_1: Release = Release { version: "0.1.1", operator_namespace: "barbless-system" };
+const RELEASES: [Release; 2] = [V0_1_0, V0_1_1];
+
+impl Release {
+    fn fixture(self, name: &str) -> PathBuf {
+        root().join("tests/compat").join(self.version).join(name)
+    }
+}
+
+/// The released component whose hook `token` generates `internal.token`, and the rest of its package.
+pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
+    let mut source = barbless::bundle::read(&V0_1_0.fixture("package")).unwrap();
+    let component = std::fs::read(RecordedState::unpack(V0_1_0).path("compat-hooks.wasm")).unwrap();
+    source.insert("hooks/compat-hooks.wasm", component).unwrap();
+    source
 }
 
 fn application() -> ApplicationId {
@@ -64,9 +80,9 @@ fn assert_superset(new: &Value, old: &Value, path: &str) {
 struct RecordedState(tempfile::TempDir);
 
 impl RecordedState {
-    fn unpack() -> Self {
+    fn unpack(release: Release) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let archive = std::fs::File::open(fixture("state.tar.gz")).unwrap();
+        let archive = std::fs::File::open(release.fixture("state.tar.gz")).unwrap();
         tar::Archive::new(flate2::read::GzDecoder::new(archive)).unpack(folder.path()).unwrap();
         Self(folder)
     }
@@ -85,29 +101,48 @@ struct RecordedCluster {
     api: Cluster,
     server: DevCluster,
     state: RecordedState,
+    release: Release,
 }
 
 impl RecordedCluster {
-    async fn start() -> Self {
-        let state = RecordedState::unpack();
+    async fn start(release: Release) -> Self {
+        let state = RecordedState::unpack(release);
         let data_dir = Some(state.path("cluster/cluster").into());
         let server = DevCluster::start(barbless_devcluster::Config { data_dir, ..Default::default() }).await.unwrap();
-        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state }
+        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release }
+    }
+
+    async fn find(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Option<Value> {
+        let gvk = Gvk::parse(api_version, kind).unwrap();
+        self.api.get(&ObjectRef { gvk, namespace: namespace.into(), name: name.into() }).await.unwrap()
     }
 
     async fn get(&self, api_version: &str, kind: &str, name: &str) -> Value {
-        let gvk = Gvk::parse(api_version, kind).unwrap();
-        let target = ObjectRef { gvk, namespace: "default".into(), name: name.into() };
-        self.api.get(&target).await.unwrap().expect(name)
+        self.find(api_version, kind, "default", name).await.expect(name)
+    }
+
+    async fn credentials(&self) -> Value {
+        self.get("v1", "Secret", "default.demo-credentials").await["data"].take()
+    }
+
+    /// Waits until the Application satisfies a condition.
+    async fn until(&self, what: &str, holds: impl Fn(&Value) -> bool) {
+        eventually(what, async || {
+            let object = self.get("deckhouse.io/v1alpha1", "Application", "demo").await;
+            holds(&object).then_some(()).ok_or(object["status"].to_string())
+        })
+        .await;
     }
 
     /// Starts the current operator with the recorded configuration and OCI layout.
     async fn operator(&self, flags: &[&str]) -> RunningOperator {
-        let (config, packages) = (fixture("operator.yaml").display().to_string(), self.state.path("packages"));
+        let config = self.release.fixture("operator.yaml").display().to_string();
+        let packages = self.state.path("packages");
         let command = ["barbless", "operator", "--install-crds", "--lease-duration=10m"];
         let cli = Cli::try_parse_from([&command, &["--config", &config, "--packages", &packages], flags].concat());
         let Command::Operator(arguments) = cli.unwrap().command else { panic!("not the operator command") };
-        let (client, config) = (barbless::app::client_of(&self.server), Config::new(&arguments, "default").unwrap());
+        let config = Config::new(&arguments, self.release.operator_namespace).unwrap();
+        let client = barbless::app::client_of(&self.server);
         let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
         let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
         let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
@@ -117,10 +152,8 @@ impl RecordedCluster {
     /// Changes a setting and waits until it is applied.
     async fn set_word(&self, word: &str) {
         self.api.patch_application(&application(), &json!({"settings": {"word": word}})).await.unwrap();
-        eventually("the new setting", async || {
-            let object = self.get("deckhouse.io/v1alpha1", "Application", "demo").await;
-            let applied = object["status"]["lastAppliedConfiguration"]["word"] == word;
-            (applied && condition(&object, "Ready") == "True/Ready").then_some(()).ok_or(object["status"].to_string())
+        self.until("the new setting", |object| {
+            object["status"]["lastAppliedConfiguration"]["word"] == word && condition(object, "Ready") == "True/Ready"
         })
         .await;
     }

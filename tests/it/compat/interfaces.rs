@@ -9,8 +9,10 @@ use tower::ServiceExt as _;
 
 use super::*;
 
-fn lines(name: &str) -> Vec<String> {
-    std::fs::read_to_string(fixture(name)).unwrap().lines().map(str::to_owned).collect()
+/// The lines of a list, from all releases.
+fn lines(name: &str) -> BTreeSet<String> {
+    let texts = RELEASES.map(|release| std::fs::read_to_string(release.fixture(name)).unwrap());
+    texts.iter().flat_map(|text| text.lines()).map(str::to_owned).collect()
 }
 
 /// The Rust source below a folder, without test files and the development cluster.
@@ -61,7 +63,7 @@ fn reason_codes_are_still_defined() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn routes_and_metrics_are_served() {
-    let cluster = RecordedCluster::start().await;
+    let cluster = RecordedCluster::start(V0_1_0).await;
     let operator = cluster.operator(&[]).await;
     cluster.set_word("third").await;
 
@@ -75,7 +77,7 @@ async fn routes_and_metrics_are_served() {
     let _process = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"))
         .args(["operator", "--namespace=default", "--listen=127.0.0.1:0", "--lease-duration=10m"])
         .args(["--kubeconfig", &kubeconfig, "--packages", &cluster.state.path("packages"), "--config"])
-        .arg(fixture("operator.yaml"))
+        .arg(V0_1_0.fixture("operator.yaml"))
         .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
         .stderr(std::fs::File::create(&log).unwrap())
         .kill_on_drop(true)
@@ -140,9 +142,10 @@ fn assert_schema_accepts(new: &Value, old: &Value, path: &str) {
 
 #[test]
 fn crds_keep_their_fields() {
-    let recorded = std::fs::read_to_string(RecordedState::unpack().path("crds.yaml")).unwrap();
+    let recorded =
+        RELEASES.map(|release| std::fs::read_to_string(RecordedState::unpack(release).path("crds.yaml")).unwrap());
     let current: Vec<Value> = serde_saphyr::from_multiple(&stdout(&["crds"])).unwrap();
-    for old in serde_saphyr::from_multiple::<Value>(&recorded).unwrap() {
+    for old in recorded.iter().flat_map(|text| serde_saphyr::from_multiple::<Value>(text).unwrap()) {
         let name = old["metadata"]["name"].as_str().unwrap();
         let new = current.iter().find(|crd| crd["metadata"]["name"] == name).expect(name);
         for old in old["spec"]["versions"].as_array().unwrap() {
@@ -158,12 +161,16 @@ fn crds_keep_their_fields() {
 
 #[test]
 fn the_wit_contract_does_not_change_without_a_new_version() {
-    let [released, current] = ["wit/released/0.1.0", "wit"].map(|folder| {
+    let read = |folder: &str| {
         let mut resolve = wit_parser::Resolve::default();
         let (package, _) = resolve.push_dir(root().join(folder)).unwrap();
         let mut printer = wit_component::WitPrinter::default();
         printer.emit_docs(false).print(&resolve, package, &[]).unwrap();
         (resolve.packages[package].name.version.clone(), printer.output.to_string())
-    });
-    assert!(current == released || current.0 > released.0, "wit/ changed: raise the version of its package");
+    };
+    let current = read("wit");
+    for release in RELEASES {
+        let released = read(&format!("wit/released/{}", release.version));
+        assert!(current == released || current.0 > released.0, "wit/ changed: raise the version of its package");
+    }
 }

@@ -1,40 +1,59 @@
-//! Files and objects that the release wrote.
+//! Files and objects that the releases wrote.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
 
 #[test]
-fn the_component_loads() {
-    let description = stdout(&["inspect", &RecordedState::unpack().path("compat-hooks.wasm"), "-o", "json"]);
-    assert!(description.contains("\"token\"") && description.contains("\"index\""), "{description}");
+fn the_components_load() {
+    for (release, component, hooks) in [
+        (V0_1_0, "compat-hooks.wasm", &["token", "index"][..]),
+        (V0_1_1, "compat-hooks.wasm", &["token", "index", "license", "ready"]),
+        (V0_1_1, "compat-program.wasm", &["program"]),
+    ] {
+        let description = stdout(&["inspect", &RecordedState::unpack(release).path(component), "-o", "json"]);
+        assert!(hooks.iter().all(|hook| description.contains(&format!("\"{hook}\""))), "{description}");
+    }
 }
 
+/// The hook `license` has `cluster` and `http` responses, and `program` is in a `process-hooks` component.
 #[test]
 fn recorded_runs_are_listed_and_replay_identically() {
-    let state = RecordedState::unpack();
-    let (data_dir, recorded) = (state.path("operator"), state.json("runs.json"));
-    let listed = stdout(&["runs", "--data-dir", &data_dir, "--show-secrets", "-o", "json"]);
-    assert_superset(&serde_json::from_str(&listed).unwrap(), &recorded, "runs");
-    let runs = recorded["items"].as_array().unwrap();
-    assert!(runs.len() >= 3);
-    for run in runs {
-        // A replay with a different outcome exits with 3.
-        stdout(&["replay", &run["run"].to_string(), "--data-dir", &data_dir]);
+    for (release, hooks) in
+        [(V0_1_0, &["index", "token"][..]), (V0_1_1, &["index", "license", "program", "ready", "token"])]
+    {
+        let state = RecordedState::unpack(release);
+        let (data_dir, recorded) = (state.path("operator"), state.json("runs.json"));
+        let listed = stdout(&["runs", "--data-dir", &data_dir, "--show-secrets", "-o", "json"]);
+        assert_superset(&serde_json::from_str(&listed).unwrap(), &recorded, "runs");
+        let mut replayed = BTreeSet::new();
+        for run in recorded["items"].as_array().unwrap() {
+            // A replay with a different outcome exits with 3.
+            stdout(&["replay", &run["run"].to_string(), "--data-dir", &data_dir]);
+            replayed.insert(run["hook"].as_str().unwrap());
+        }
+        assert_eq!(Vec::from_iter(replayed), hooks);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_store_and_release_records_are_read_in_full() {
-    let cluster = RecordedCluster::start().await;
-    for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
-        let field = |pointer| old.pointer(pointer).unwrap().as_str().unwrap();
-        let name = field("/metadata/name");
-        assert_superset(&cluster.get(field("/apiVersion"), field("/kind"), name).await, old, name);
+    let settings = |word| json!({"word": word, "apiKey": "from-a-secret"});
+    for (release, expected) in [
+        (V0_1_0, json!([[1, {"word": "first"}, 2, 0], [2, {"word": "second"}, 2, 0]])),
+        (V0_1_1, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
+    ] {
+        let cluster = RecordedCluster::start(release).await;
+        for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
+            let field = |pointer| old.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+            let (namespace, name) = (field("/metadata/namespace"), field("/metadata/name"));
+            let new = cluster.find(field("/apiVersion"), field("/kind"), namespace, name).await;
+            assert_superset(&new.expect(name), old, name);
+        }
+        let history = cluster.api.release_history(&application()).await.unwrap();
+        let revisions = history.iter().map(|it| json!([it.revision, it.settings, it.objects.len(), it.hooks.len()]));
+        assert_eq!(Value::from_iter(revisions), expected);
     }
-    let history = cluster.api.release_history(&application()).await.unwrap();
-    let revisions: Vec<_> = history.iter().map(|it| json!([it.revision, it.settings, it.objects.len()])).collect();
-    assert_eq!(json!(revisions), json!([[1, {"word": "first"}, 2], [2, {"word": "second"}, 2]]));
 }
 
 /// UIDs by name, without the release records.
@@ -48,12 +67,10 @@ async fn identities(cluster: &RecordedCluster) -> BTreeMap<String, Value> {
     objects.iter().map(|it| (it["metadata"]["name"].to_string(), it["metadata"]["uid"].clone())).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_release_keeps_names_passwords_and_keys_through_changes_and_restarts() {
-    let cluster = RecordedCluster::start().await;
-    let credentials = async || cluster.get("v1", "Secret", "default.demo-credentials").await["data"].take();
-    let before = (identities(&cluster).await, credentials().await);
-    assert_eq!(before.1.as_object().unwrap().len(), 8);
+async fn assert_kept_through_changes_and_restarts(release: Release, keys: usize) {
+    let cluster = RecordedCluster::start(release).await;
+    let before = (identities(&cluster).await, cluster.credentials().await);
+    assert_eq!(before.1.as_object().unwrap().len(), keys);
 
     // The second operator starts from a record that the current build wrote, and without local state.
     let data_dir = cluster.state.path("operator");
@@ -63,8 +80,30 @@ async fn a_release_keeps_names_passwords_and_keys_through_changes_and_restarts()
             cluster.set_word(word).await;
             let config = cluster.get("v1", "ConfigMap", "default.demo-config").await;
             assert_eq!(config["data"], json!({"word": word, "domain": "example.com"}));
-            assert_eq!((identities(&cluster).await, credentials().await), before, "{word}");
+            assert_eq!((identities(&cluster).await, cluster.credentials().await), before, "{word}");
         }
         operator.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_0_1_0_keeps_names_passwords_and_keys() {
+    assert_kept_through_changes_and_restarts(V0_1_0, 8).await;
+}
+
+/// Its Application still has the annotation of a rotation, which must not take effect again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_0_1_1_keeps_names_passwords_and_keys() {
+    assert_kept_through_changes_and_restarts(V0_1_1, 11).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_suspended_application_resumes_with_its_password() {
+    let cluster = RecordedCluster::start(V0_1_1).await;
+    let secret = async || cluster.find("v1", "Secret", "team-a", "dependent").await;
+    assert_eq!(secret().await, None);
+    let operator = cluster.operator(&[]).await;
+    let resumed = eventually("the resumed Secret", async || secret().await.ok_or_else(String::new)).await;
+    assert_eq!(resumed["data"], cluster.state.json("suspended.json")["data"]);
+    operator.stop().await;
 }
