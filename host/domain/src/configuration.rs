@@ -38,8 +38,10 @@ pub struct Configuration {
     modules: BTreeMap<String, Origin>,
     limits: LimitOverrides,
     grants: Vec<(Rule, LimitOverrides)>,
-    /// The entries that were removed from `platform.modules` while the operator ran; `None` without that key.
-    removed_modules: Option<BTreeSet<String>>,
+    /// The entries of `platform.modules` that say `disabled`, or were removed while the operator ran; `None` without that key.
+    disabled_modules: Option<BTreeSet<String>>,
+    /// `platform.modules` is `{}`.
+    lists_no_module: bool,
 }
 
 /// What one application is trusted with. The default is every interface, none of which reaches the cluster, and no
@@ -251,8 +253,12 @@ impl Configuration {
             Platform::parse_platform_version(text).map_err(|bad| reading.refuse(pointer, &bad.why)).ok()
         };
         let deckhouse_version = section.version.and_then(|text| version("/platform/version", &text));
-        let removed_modules = section.modules.is_some().then(BTreeSet::new);
-        let modules = section.modules.into_iter().flatten().filter_map(|(name, text)| {
+        let is_listed = section.modules.is_some();
+        let (disabled, enabled): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            section.modules.into_iter().flatten().partition(|(_, text)| text == "disabled");
+        let lists_no_module = is_listed && disabled.is_empty() && enabled.is_empty();
+        let disabled_modules = is_listed.then(|| disabled.into_keys().collect());
+        let modules = enabled.into_iter().filter_map(|(name, text)| {
             version(&join("/platform/modules", &name), &text).map(|version| (name, version))
         });
         let platform =
@@ -295,26 +301,32 @@ impl Configuration {
                 modules,
                 limits,
                 grants,
-                removed_modules,
+                disabled_modules,
+                lists_no_module,
             })
         } else {
             Err(reading.problems)
         }
     }
 
-    /// Records which entries of `platform.modules` were removed since the previous configuration.
+    /// Records which entries of `platform.modules` were removed since the previous configuration. If the same change adds a
+    /// name, that may be a misspelling of the one that is gone, so nothing counts as removed.
     pub fn track_removed_modules(&mut self, previous: &Self) {
-        if let Some(removed) = &mut self.removed_modules {
-            let earlier = previous.platform.modules.keys().chain(previous.removed_modules.iter().flatten());
-            removed.extend(earlier.filter(|name| !self.platform.modules.contains_key(*name)).cloned());
-        }
+        let (enabled, was_enabled) = (&self.platform.modules, &previous.platform.modules);
+        let Some(disabled) = &mut self.disabled_modules else { return };
+        let was_disabled = || previous.disabled_modules.iter().flatten();
+        let is_new = |name: &String| !was_enabled.contains_key(name) && !was_disabled().any(|it| it == name);
+        let adds_name = enabled.keys().chain(disabled.iter()).any(is_new);
+        let earlier = was_enabled.keys().filter(|_| !adds_name).chain(was_disabled());
+        disabled.extend(earlier.filter(|name| !enabled.contains_key(*name)).cloned());
     }
 
-    /// What `platform.modules` says about the names that it lacks, if it is the only source of modules.
+    /// What `platform.modules` says about the names that it does not enable, if it is the only source of modules. Only an
+    /// empty list speaks for every name: any other may have a misspelling.
     #[must_use]
     pub fn absent_modules(&self) -> AbsentModules {
-        let listed = |disabled| AbsentModules { disabled, ..AbsentModules::all_disabled() };
-        self.removed_modules.clone().map(listed).unwrap_or_default()
+        let disabled = self.disabled_modules.clone().unwrap_or_default();
+        AbsentModules { disabled, others_disabled: self.lists_no_module, ..AbsentModules::default() }
     }
 
     /// The modules that come from PackageRepositories.

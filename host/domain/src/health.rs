@@ -6,6 +6,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// The tip for an object that is not healthy.
+pub(crate) const INSPECT_TIP: &str = "`barbless why` shows the cause";
+/// The kinds that are Progressing while they lack ready Pods. Others, such as a running CronJob, may be so in normal operation.
+const WORKLOADS: [&str; 4] = ["apps/Deployment:", "apps/StatefulSet:", "apps/DaemonSet:", "apps/ReplicaSet:"];
+
 /// `status.health`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -48,11 +53,16 @@ pub(crate) struct Unhealthy {
 }
 
 impl ApplicationHealth {
+    pub(crate) fn unavailable_workloads(&self) -> impl Iterator<Item = &ResourceHealth> {
+        let is_workload = |it: &ResourceHealth| WORKLOADS.iter().any(|kind| it.resource.starts_with(kind));
+        self.resources.iter().filter(move |it| it.status == "Progressing" && is_workload(it))
+    }
+
     pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
         let (status, reason, is_temporary, tip) = match self.status.as_str() {
             // What is suspended is as somebody wants it.
             "Healthy" | "Suspended" => return None,
-            "Progressing" => ("False", "Reconciling", true, Some("a rollout is in progress")),
+            "Progressing" => ("False", "Reconciling", true, Some(INSPECT_TIP)),
             "Missing" => {
                 ("False", "ResourceMissing", true, Some("deleted objects are restored, except in maintenance"))
             }

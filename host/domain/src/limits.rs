@@ -191,8 +191,8 @@ pub const APPLIES_PER_RUN: u32 = 2;
 /// Reconciliations that event hooks may cause one after the other without an outside change, before they are paced by
 /// back-off: a hook that changes values each time it runs must not keep the host busy for ever.
 pub const VALUES_LOOP: u32 = 10;
-/// Attempts to get the package of an application that is being deleted, before it is removed without its delete hooks
-/// and orphans.
+/// Attempts to get the package of an application that is being deleted, before it is removed without its orphans.
+/// An installed application whose delete hooks have yet to run waits without a limit.
 pub const REMOVAL_LOAD_ATTEMPTS: u32 = 6;
 /// Longest pause between those attempts, whatever the back-off or the registry asks for.
 pub const REMOVAL_LOAD_PAUSE: Duration = Duration::from_secs(30);

@@ -168,6 +168,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Tick => app.tick(now),
     }
     app.pump(now, &mut out);
+    app.follow_availability(now);
     app.show(now, &mut out);
     (app, out)
 }
@@ -287,6 +288,7 @@ impl App {
             .chain(drift)
             .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
             .chain(self.quiet_until)
+            .chain(self.facts.availability.wake())
             .chain(self.turns.withdraw_at)
             .min()
     }
@@ -376,7 +378,7 @@ impl App {
     fn observed(&mut self, desired: Desired, now: Time, out: &mut Vec<Effect>) {
         let old = self.desired.replace(desired);
         let Some(new) = self.desired.as_ref().cloned() else { return };
-        self.facts.generation = new.generation;
+        self.facts.observed(old.as_ref(), &new);
         if old.is_none() {
             self.facts.taken_over(&new.recorded);
             self.suspension = new.recorded.suspension_step;
@@ -439,6 +441,7 @@ impl App {
         if new.rollback_to.is_none() && self.rollback_under_way() {
             self.withdraw_rollback(now, out);
         }
+        self.follow_maintenance(old.maintenance, now, out);
     }
 
     /// The revision of a request for a rollback that is new. A request is known by its number: the one that was begun

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::catalogue::signature::BAD_VERIFICATION;
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
 use crate::health::{ApplicationHealth, Unhealthy};
@@ -17,11 +18,13 @@ use crate::pipeline::{
     App, DeletionStep, DisableAt, EnableAt, NOT_SYNCHRONISED, RemoveAt, RollbackAt, RunAt, Task, again_and_again,
     not_synchronised,
 };
+use crate::reason::ExitClass;
 use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 
 mod activity;
 mod approval;
+mod availability;
 mod disabled;
 mod facts;
 mod frozen;
@@ -36,6 +39,13 @@ pub(crate) use facts::Probe;
 pub const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
+
+/// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something. Internal.
+#[doc(hidden)]
+#[must_use]
+pub fn is_denial(reason: &str) -> bool {
+    ExitClass::of(reason) == ExitClass::Denied || [BAD_VERIFICATION, "Forbidden"].contains(&reason)
+}
 
 /// A fact with three values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -188,11 +198,25 @@ struct Blocker {
     reason: String,
     message: String,
     hint: Option<String>,
+    step: Step,
+}
+
+/// The step of the lifecycle that a [`Blocker`] stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Fetch,
+    Load,
+    Other,
 }
 
 impl Blocker {
     fn new((reason, message, hint): (&str, &str, Option<&str>)) -> Self {
-        Self { reason: reason.to_owned(), message: message.to_owned(), hint: hint.map(str::to_owned) }
+        Self {
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            hint: hint.map(str::to_owned),
+            step: Step::Other,
+        }
     }
 }
 
@@ -215,22 +239,27 @@ fn of_lifecycle(app: &App) -> Status {
         reason: "RequirementsUnmet".to_owned(),
         message: app.unmet().join("; "),
         hint: Some("the application resumes automatically when the requirements are met".to_owned()),
+        step: Step::Other,
     });
     // The one that failed most often is told; with equal numbers the first by name.
     let worst = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
     let event_hook = worst.map(|(hook, failing)| {
         let failure = again_and_again(failing.failure.clone(), hook, failing.times);
         let message = format!("hook '{hook}': {}: {}", failure.reason, failure.message);
-        Blocker { reason: "HookFailed".to_owned(), message, hint: failure.hint }
+        Blocker { reason: "HookFailed".to_owned(), message, hint: failure.hint, step: Step::Other }
     });
     let degraded = facts.degraded.iter().next().map(|((hook, binding), why)| Blocker {
         reason: NOT_SYNCHRONISED.to_owned(),
         message: not_synchronised(hook, binding, why),
         hint: Some("the hook does not run until its snapshot is in sync again".to_owned()),
+        step: Step::Other,
     });
     let mut blockers: Vec<Blocker> = unmet.into_iter().collect();
     blockers.extend(facts.unapproved.as_ref().map(|it| Blocker::new((&it.reason, &it.message, it.hint.as_deref()))));
-    let known = [&facts.filesystem, &facts.loaded, &facts.converge, &facts.configured, &facts.hooks, &facts.manifests];
+    for (condition, step) in [(&facts.filesystem, Step::Fetch), (&facts.loaded, Step::Load)] {
+        blockers.extend(condition.failure().map(|it| Blocker { step, ..Blocker::new(it) }));
+    }
+    let known = [&facts.converge, &facts.configured, &facts.hooks, &facts.manifests];
     blockers.extend(known.into_iter().filter_map(Condition::failure).map(Blocker::new));
     blockers.extend(degraded);
     blockers.extend(event_hook);
@@ -238,6 +267,7 @@ fn of_lifecycle(app: &App) -> Status {
         reason: "HookFailed".to_owned(),
         message: format!("a hook run was dropped: {what}"),
         hint: Some("spread the package's hooks over more queues".to_owned()),
+        step: Step::Other,
     }));
 
     let mut conditions = conditions(app, &blockers);
@@ -369,7 +399,7 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     let requirements = blockers.iter().find(|blocker| blocker.reason == "RequirementsUnmet");
     let scaled = match &facts.health {
         None => Some(("Unknown", "Unknown".to_owned(), "nothing was observed yet".to_owned())),
-        Some(health) => health.unhealthy().map(|it| (it.status, it.reason.to_owned(), it.message)),
+        Some(_) => facts.unscaled().map(|it| (it.status, it.reason.to_owned(), it.message)),
     };
     let installed = if let Some(blocker) = requirements {
         Some(no(blocker))
@@ -405,12 +435,12 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     let updating = facts.updating();
     let blocker = blockers.iter().find(|blocker| match blocker.reason.as_str() {
         "SettingsInvalid" => false,
-        "DownloadFailed" | "LoadFromFilesystemFailed" | AWAITING_APPROVAL => !updating,
-        _ => true,
+        AWAITING_APPROVAL => !updating,
+        _ => !updating || blocker.step == Step::Other,
     });
     let scaled = match blocker {
         Some(blocker) if updating && blocker.reason == "ManifestsApplyFailed" => Some(no(blocker)),
-        Some(blocker) if updating || blocker.reason == "DownloadFailed" => {
+        Some(blocker) if updating || blocker.step == Step::Fetch => {
             Some(("Unknown", blocker.reason.clone(), blocker.message.clone()))
         }
         _ => scaled,
@@ -439,7 +469,7 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     let unapplied = blockers.first().map(|blocker| {
         let (status, reason, message) = no(blocker);
         // Whether the settings suit a version that cannot be had is not known.
-        (if blocker.reason == "DownloadFailed" { "Unknown" } else { status }, reason, message)
+        (if blocker.step == Step::Fetch { "Unknown" } else { status }, reason, message)
     });
     push("ConfigurationApplied", unapplied.or(settings).or(applying));
     list
@@ -483,8 +513,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
         blockers.first()
     };
     if let Some(blocker) = first {
-        let served = updating
-            && matches!(blocker.reason.as_str(), "DownloadFailed" | "LoadFromFilesystemFailed" | "SettingsInvalid");
+        let served = updating && (blocker.step != Step::Other || blocker.reason == "SettingsInvalid");
         let state = match (facts.installed, served) {
             _ if blocker.reason == AWAITING_APPROVAL => AWAITING_APPROVAL,
             (_, true) => "Updating",
@@ -521,6 +550,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
     if app.frozen().is_some() && app.is_held() {
+        if !app.facts().unmet_in_maintenance.is_empty() {
+            return "frozen until its requirements are met".to_owned();
+        }
         let what = if app.missing_settings().is_some() { "settings" } else { "requirements" };
         return format!("frozen until its {what} are known");
     }

@@ -27,6 +27,8 @@ const UPDATING: &str = "Updating";
 const PAUSED: &str = "UpdatesPaused";
 /// How long the objects must stay Degraded for a rollback.
 const DEGRADED_FOR: Duration = Duration::from_secs(10);
+/// Workloads must stay unavailable for the length of the observation period, and at least this long.
+const UNAVAILABLE_FOR_MIN: Duration = Duration::from_secs(30);
 /// Failed versions that are remembered, and the characters of their messages.
 const FAILED_KEPT: (usize, usize) = (20, 500);
 
@@ -147,23 +149,38 @@ impl Decision {
             upgrade.generation = generation;
         }
         let observed = elapsed(upgrade.installed_at.get_or_insert_with(stamp), now);
-        let left = match rollout {
-            // What goes wrong after a change of the spec is not the version's fault.
-            _ if upgrade.generation != generation => return false,
-            Rollout::Degraded(why) if observed < period || upgrade.degraded_since.is_some() => {
-                match DEGRADED_FOR.saturating_sub(elapsed(upgrade.degraded_since.get_or_insert_with(stamp), now)) {
-                    Duration::ZERO => return self.roll_back(situation, &upgrade, &format!("Degraded: {why}")),
-                    left => left,
-                }
+        // A problem that began within the period is followed to its end.
+        let has_problem = |it: &Upgrade| it.degraded_since.is_some() || it.unavailable_since.is_some();
+        // What goes wrong after a change of the spec is not the version's fault.
+        if upgrade.generation != generation || (observed >= period && !has_problem(&upgrade)) {
+            return false;
+        }
+        let problem = match rollout {
+            Rollout::Degraded(why) => Some((&mut upgrade.degraded_since, DEGRADED_FOR, format!("Degraded: {why}"))),
+            Rollout::Unavailable(why) => {
+                upgrade.degraded_since = None;
+                Some((&mut upgrade.unavailable_since, period.max(UNAVAILABLE_FOR_MIN), format!("Degraded: {why}")))
             }
+            // A restart of the operator is not a recovery.
+            Rollout::Unassessed => None,
             _ if observed >= period => return false,
             _ => {
-                upgrade.degraded_since = None;
-                period.saturating_sub(observed)
+                (upgrade.degraded_since, upgrade.unavailable_since) = (None, None);
+                None
             }
         };
-        self.say("Observing", format!("version {wanted} is rolled back if it turns Degraded within {period:?}"));
-        (self.status.upgrade, self.recheck) = (Some(upgrade), Some(left));
+        let left = match problem {
+            Some((since, allowed, why)) => {
+                match allowed.saturating_sub(elapsed(since.get_or_insert_with(stamp), now)) {
+                    Duration::ZERO => return self.roll_back(situation, &upgrade, &why),
+                    left => Some(left),
+                }
+            }
+            None => period.checked_sub(observed).filter(|left| !left.is_zero()),
+        };
+        let message = format!("version {wanted} is rolled back if it turns Degraded or unavailable within {period:?}");
+        self.say("Observing", message);
+        (self.status.upgrade, self.recheck) = (Some(upgrade), left);
         true
     }
 
@@ -198,7 +215,10 @@ impl Decision {
             if !is_automatic || !matches!(rollout, Rollout::Blocked | Rollout::Failed(_)) {
                 return;
             }
-        } else if !matches!(rollout, Rollout::Installed | Rollout::Degraded(_)) {
+        } else if !matches!(
+            rollout,
+            Rollout::Installed | Rollout::Degraded(_) | Rollout::Unavailable(_) | Rollout::Unassessed
+        ) {
             return;
         }
         let ([Ok(current), Ok(floor), Ok(pending)], Some(offers)) =

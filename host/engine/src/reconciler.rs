@@ -508,10 +508,13 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
     let droppable = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. });
     let dropped = droppable.then(|| stop.token.clone());
     let work = match effect {
-        Effect::Deploy { version, .. } => boxed(async move { done(package::deploy(&context, &version).await) }),
-        Effect::Load { version, .. } => {
-            boxed(async move { package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded) })
-        }
+        Effect::Deploy { version, .. } => boxed(async move {
+            terminating::mark_unavailable_package(&context, done(package::deploy(&context, &version).await)).await
+        }),
+        Effect::Load { version, .. } => boxed(async move {
+            let answer = package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded);
+            terminating::mark_unavailable_package(&context, answer).await
+        }),
         Effect::Adopt { .. } => return done(package::adopt(&context)),
         Effect::Configure { settings, .. } => boxed(async move { done(package::configure(&context, settings).await) }),
         Effect::StartBindings { .. } => boxed(async move { bindings::start(&context, &stop.token).await }),

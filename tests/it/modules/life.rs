@@ -247,7 +247,7 @@ async fn b74_a_module_without_its_grant_says_so_in_conditions_events_and_metrics
     site.stage.publish(&plain("shop", "1.0.0", ""));
     site.stage.install("shop", "shop", json!({})).await;
     let operator = site.operator(&[]).await;
-    assert!(site.has("cni", "Stalled", "True/LoadFromFilesystemFailed").await.contains("NotGranted"));
+    assert!(site.has("cni", "Stalled", "True/NotGranted").await.contains("NotGranted"));
     site.stage.ready("shop").await;
     site.until(crd::gvk("Module"), "", "api", |it| it["status"]["summary"]["message"] == "blocked by module/cni").await;
     let metrics = operator.shared.services.metrics.host_text().unwrap();

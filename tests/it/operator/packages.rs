@@ -206,7 +206,7 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_application_is_deleted_while_its_registry_is_down_and_nothing_is_cached() {
+async fn a_deletion_waits_for_its_registry_until_the_delete_hooks_are_skipped() {
     let Some(mut registry) = Registry::start().await else { return };
     let stage = Stage::new().await;
     let (name, all) = (&format!("r-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
@@ -223,8 +223,14 @@ async fn an_application_is_deleted_while_its_registry_is_down_and_nothing_is_cac
     registry.process.kill().await.unwrap();
     let operator = stage.operator(&[]).await;
     stage.until("a", "without its package", |it| it["status"].to_string().contains("RegistryUnavailable")).await;
+    stage.cluster.delete_application(&stage.id("a")).await.unwrap();
+    stage
+        .until("a", "waiting", |it| it["status"]["summary"]["tip"].to_string().contains("waits for the package"))
+        .await;
     assert_eq!(stage.config_map("a-config").await["data"]["word"], "first");
-    stage.delete("a").await;
+    let skip = barbless_domain::request::SKIP_DELETE_HOOKS;
+    stage.cluster.annotate_application(&stage.id("a"), skip, Some("true")).await.unwrap();
+    stage.until("a", "gone", Value::is_null).await;
     assert_eq!(stage.config_map("a-config").await, Value::Null);
     assert_eq!(stage.list("Secret", "owner=helm").await, [] as [Value; 0]);
     operator.stop().await;

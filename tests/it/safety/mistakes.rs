@@ -93,20 +93,42 @@ pub(super) fn config(stage: &Stage, flags: &[&str]) -> Result<Config, Report> {
 }
 
 #[tokio::test]
-async fn a_typo_in_the_static_list_waits_for_approval() {
+async fn a_typo_in_the_static_list_freezes_also_after_a_restart() {
     let stage = Stage::new().await;
     stage.platform(&json!({"modules": {"db": "1.0.0"}}));
     let operator = stage.operator(&[]).await;
     install_shop(&stage).await;
+    stage.publish(&plain("stateless", "1.0.0", NEEDS_DB));
+    stage.install("web", "stateless", json!({})).await;
+    stage.ready("web").await;
     stage.platform(&json!({"modules": {"bd": "1.0.0"}}));
-    assert!(stage.stalled("shop", "ApprovalRequired").await.contains("PersistentVolumeClaim"));
-    // A second mistake on top of the first.
+    for name in ["shop", "web"] {
+        stage.stalled(name, UNKNOWN).await;
+    }
     operator.stop().await;
-    stage.platform(&json!({}));
+    stage.change("web", json!({"settings": {"word": "restarted"}})).await;
     let _operator = stage.operator(&[]).await;
-    stage.stalled("shop", UNKNOWN).await;
+    stage.stalled("web", UNKNOWN).await;
     stage.platform(&json!({"modules": {"db": "1.0.0"}}));
+    stage.shows("web", "word", json!("restarted")).await;
     recovers(&stage).await;
+}
+
+#[tokio::test]
+async fn a_disabled_module_suspends_an_application_only_after_its_maintenance() {
+    let stage = Stage::new().await;
+    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
+    stage.publish(&plain("shop", "1.0.0", NEEDS_DB));
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    stage.ready("web").await;
+    stage.platform(&json!({"modules": {"db": "disabled", "other": "1.0.0"}}));
+    stage.until("web", "frozen", |it| condition(it, "Frozen") == "True/RequirementsUnmet").await;
+    assert!(stage.config_map("web-config").await.is_object());
+    stage.change("web", json!({"maintenance": null})).await;
+    stage.suspended("web").await;
 }
 
 #[tokio::test]
@@ -225,7 +247,7 @@ async fn a_start_without_the_modules_flag_freezes() {
 #[tokio::test]
 async fn a_static_list_does_not_disable_the_modules_of_a_forgotten_folder() {
     let stage = installed_platform("values.yaml").await.stage;
-    stage.platform(&json!({"modules": {"other": "1.0.0"}}));
+    stage.platform(&json!({"modules": {}}));
     let config = Config { watch_namespace: None, ..config(&stage, &[]).unwrap() };
     let operator = Box::pin(Operator::start(stage.api.client(), crate::world::sandbox(), config)).await.unwrap();
     let _running = AbortOnDropHandle::new(tokio::spawn(operator.run(std::future::pending())));

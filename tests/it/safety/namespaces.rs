@@ -91,3 +91,22 @@ async fn cluster_scoped_objects_are_deleted_although_the_records_went_first() {
     install_and_delete(&stage, &[], async || assert!(exists().await)).await;
     assert!(!exists().await);
 }
+
+#[tokio::test]
+async fn a_package_that_cannot_be_loaded_does_not_block_a_namespace() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    let tenant = format!("{}-tenant", stage.api.namespace());
+    let path = format!("/apis/deckhouse.io/v1alpha1/namespaces/{tenant}/applications/web");
+    // Another grant restarts the application, which then has to load its package again.
+    let lose_package = async || {
+        std::fs::remove_dir_all(stage.path("packages/shop")).unwrap();
+        stage.configure(&json!({}), &json!([]));
+        eventually("the failure", async || {
+            let status = stage.request("GET", &path, &json!({})).await.unwrap()["status"].to_string();
+            status.contains("DownloadFailed").then_some(()).ok_or(status)
+        })
+        .await;
+    };
+    install_and_delete(&stage, &[], lose_package).await;
+}

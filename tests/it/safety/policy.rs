@@ -105,7 +105,7 @@ async fn an_installed_release_upgrades_with_what_it_has_and_gains_nothing() {
     stage.change("web", json!({"packageVersion": "3.0.0"})).await;
     stage.fails_with("web", "PodSecurityNotGranted").await;
     stage.install("second", "shop", json!({})).await;
-    stage.fails_with("second", "PackageNotAllowed").await;
+    stage.stalled("second", "PackageNotAllowed").await;
     stage.delete("second").await;
 }
 

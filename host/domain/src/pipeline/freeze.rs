@@ -1,7 +1,10 @@
 //! While its requirements are unknown, an installed application or module is frozen: it runs no hook and changes no object.
+//! An application in maintenance is also frozen, and not suspended, while they are unmet.
 
 use super::{App, Task};
+use crate::effect::Effect;
 use crate::event::Failure;
+use crate::queue::Time;
 
 impl App {
     /// Why it is frozen. A deletion, and a suspension that has begun, go on regardless.
@@ -23,8 +26,36 @@ impl App {
     /// to protect, so an unknown requirement is waited for like an unmet one.
     pub(super) fn freeze_if_unknown(&mut self, unmet: Vec<String>) -> Vec<String> {
         let freezes = !unmet.is_empty() && self.release && self.suspension.is_none();
-        self.facts.frozen = self.requirements_unknown.clone().filter(|_| freezes);
-        if self.facts.frozen.is_some() { Vec::new() } else { unmet }
+        let is_deferred = freezes && self.maintenance() && self.requirements_unknown.is_none();
+        self.facts.unmet_in_maintenance = if is_deferred { unmet.clone() } else { Vec::new() };
+        self.facts.frozen = if is_deferred {
+            let hint =
+                "the application is suspended when its maintenance ends, unless the requirements are met by then";
+            Some(Failure::new("RequirementsUnmet", unmet.join("; ")).hint(hint))
+        } else {
+            self.requirements_unknown.clone().filter(|_| freezes)
+        };
+        if self.facts.frozen.is_none() {
+            return unmet;
+        }
+        // A suspension that has not started is cancelled. After a failed attempt, its first step may be stored already.
+        if self.lifecycle.iter().all(|it| !matches!(it.task, Task::Disable(_)) || it.failures == 0) {
+            self.lifecycle.retain_waiting(|task| !matches!(task, Task::Disable(_)));
+        }
+        Vec::new()
+    }
+
+    /// Evaluates unmet requirements again when maintenance begins or ends.
+    pub(super) fn follow_maintenance(&mut self, was_in_maintenance: bool, now: Time, out: &mut Vec<Effect>) {
+        if self.id.is_module() || self.maintenance() == was_in_maintenance {
+            return;
+        }
+        let unmet = if was_in_maintenance { self.facts.unmet_in_maintenance.clone() } else { self.unmet().to_vec() };
+        match (unmet.is_empty(), *self.paused) {
+            (true, _) => {}
+            (false, true) => self.unmet_meanwhile = self.unmet_meanwhile.take().or(Some(unmet)),
+            (false, false) => self.requirements(unmet, now, out),
+        }
     }
 
     /// Loading goes on: another version of the package may have other requirements.

@@ -151,7 +151,7 @@ impl App {
         };
         let scaled = match &facts.health {
             None => Condition::Unknown,
-            Some(health) => health.unhealthy().map_or(Condition::True, |it| Condition::no(it.reason, &it.message)),
+            Some(_) => facts.unscaled().map_or(Condition::True, |it| Condition::no(it.reason, &it.message)),
         };
         let conditions = [
             ("ReadyOnFilesystem", facts.filesystem.clone()),

@@ -2,7 +2,8 @@
 
 use super::{App, Task};
 use crate::approval::APPROVAL_REQUIRED;
-use crate::status::Condition;
+use crate::queue::Time;
+use crate::status::{Condition, Probe};
 
 /// Failed attempts in a row after which an upgrade has failed.
 const ATTEMPTS: u32 = 2;
@@ -34,10 +35,14 @@ pub enum Rollout {
     Blocked,
     /// Installing it has failed repeatedly, with this message.
     Failed(String),
-    /// It is installed, and its objects are Degraded, with this message.
+    /// It is installed, and its objects are Degraded or a workload has stalled, with this message.
     Degraded(String),
     /// It is installed.
     Installed,
+    /// It is installed, and a workload lacks ready Pods or a readiness hook fails, with this message.
+    Unavailable(String),
+    /// It is installed, and its health is not known yet, as after a restart of the operator.
+    Unassessed,
 }
 
 impl App {
@@ -75,8 +80,7 @@ impl App {
             return Rollout::Paused;
         }
         if self.facts.held.is_none() && self.installed_version() == self.desired().map(|it| it.version.as_str()) {
-            let degraded = self.facts.health.as_ref().filter(|it| it.status == "Degraded");
-            return degraded.map_or(Rollout::Installed, |it| Rollout::Degraded(it.message.clone()));
+            return self.installed_rollout();
         }
         let Some((head, failure)) = head.and_then(|head| Some((head, head.failure.as_ref()?))) else {
             return Rollout::Progressing;
@@ -87,6 +91,35 @@ impl App {
             Rollout::Failed(format!("{}: {}", failure.reason, failure.message))
         } else {
             Rollout::Progressing
+        }
+    }
+
+    fn installed_rollout(&self) -> Rollout {
+        let facts = &self.facts;
+        let degraded = facts.health.as_ref().filter(|it| it.status == "Degraded").map(|it| it.message.clone());
+        if let Some(why) = degraded.or_else(|| facts.availability.stalled()) {
+            return Rollout::Degraded(why);
+        }
+        if let Some(workload) = facts.health.iter().flat_map(|it| it.unavailable_workloads()).next() {
+            return Rollout::Unavailable(format!("{} has Pods that are not ready", workload.resource));
+        }
+        if let Some((hook, _)) = facts.probes.iter().find(|(_, it)| matches!(it, Probe::Failed(_))) {
+            return Rollout::Unavailable(format!("the readiness hook '{hook}' fails"));
+        }
+        // Readiness hooks first run at the end of a reconciliation.
+        let is_assessed = facts.health.is_some()
+            && facts.hooks == Condition::True
+            && facts.probes.values().all(|it| *it == Probe::Passed);
+        let is_stuck = self.lifecycle.head().is_some_and(|head| head.failures >= ATTEMPTS);
+        if is_assessed || is_stuck { Rollout::Installed } else { Rollout::Unassessed }
+    }
+
+    /// Starts and ends the deadlines of workloads that lack ready Pods.
+    pub(super) fn follow_availability(&mut self, now: Time) {
+        let availability = self.facts.availability_at(now);
+        // Every write to the facts makes the status anew.
+        if availability != self.facts.availability {
+            self.facts.availability = availability;
         }
     }
 }

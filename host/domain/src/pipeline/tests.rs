@@ -19,6 +19,7 @@ mod rollback;
 mod rollout;
 mod suspension;
 mod unapproved;
+mod unloadable;
 
 fn id() -> ApplicationId {
     ApplicationId::new("demo", "web").unwrap()
@@ -464,7 +465,7 @@ fn progress_is_shown_while_its_work_is_under_way_and_begins_anew_with_the_next()
         world.answer();
     }
     world.send(Event::Tracking(progress(2)));
-    assert_eq!(condition(&world, "Managed"), Some("False ApplyingManifests".into()));
+    assert_eq!((tracking(&world), condition(&world, "Managed")), (Some(2), Some("False ManifestsApplyFailed".into())));
     world.settle();
     // A removal shows its progress too.
     world.take_log();

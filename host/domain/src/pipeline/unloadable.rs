@@ -1,15 +1,15 @@
 //! The deletion of an application whose package cannot be loaded, and whose delete hooks therefore cannot run.
 
-use super::{App, Task};
-use crate::catalogue::signature::is_unverified;
+use super::{App, DeletionStep, Task};
 use crate::event::Failure;
-use crate::limits::REMOVAL_LOAD_ATTEMPTS;
-use crate::reason::ExitClass;
+use crate::limits::{REMOVAL_LOAD_ATTEMPTS, TERMINATING_HOOK_ATTEMPTS};
 use crate::request::SKIP_DELETE_HOOKS;
 
 /// Reasons of a fetch that was answered, with "there is no such thing".
 const NOT_IN_CATALOGUE: [&str; 5] =
     ["BadName", "BadVersion", "RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
+/// The reason of any failure to fetch or load a package while the application's namespace is being deleted.
+const NAMESPACE_TERMINATING: &str = "NamespaceTerminating";
 
 impl App {
     /// Why an installed application is deleted without its package, unless the user asked to skip the delete hooks.
@@ -30,9 +30,14 @@ impl App {
         if self.skips_delete_hooks() {
             return true;
         }
-        // A typo in a grant, an approval or a key must not skip a backup hook.
-        let is_denied = is_unverified(failure) || ExitClass::of(&failure.reason) == ExitClass::Denied;
-        if is_denied && self.facts.installed && !self.facts.suspended {
+        // Kubernetes deletes the objects in any case, and the namespace waits for the finalizer.
+        if failure.reason == NAMESPACE_TERMINATING {
+            return !self.facts.installed || attempts >= TERMINATING_HOOK_ATTEMPTS;
+        }
+        // Neither an outage nor a typo in a grant or a key may skip a backup hook. This includes suspended applications: after a
+        // restart, their status is that of any other deletion.
+        let is_hook_step = |task: &Task| matches!(task, Task::Remove { step, .. } if *step <= DeletionStep::AfterHooks);
+        if self.facts.installed && self.lifecycle.iter().any(|it| is_hook_step(&it.task)) {
             let known = failure.hint.take().map(|hint| format!("{hint}; ")).unwrap_or_default();
             failure.hint = Some(format!(
                 "{known}the deletion waits for the package's delete hooks; to skip them, set the annotation \

@@ -51,7 +51,7 @@ impl Requirements {
             let lines = unmet.iter().map(|it| format!("{}: required {}, but its state is unknown", it.subject, it.required));
             Failure::new(REQUIREMENTS_UNKNOWN, Vec::from_iter(lines).join("; ")).hint(
                 "no object is changed meanwhile; check the name in the package's requirements, `platform` in the operator \
-                 configuration, and the --modules folder",
+                 configuration, and the --modules folder. If a module is gone, set it to `disabled` in `platform.modules`",
             )
         })
     }

@@ -208,3 +208,37 @@ fn a_requirement_is_unknown_unless_something_explicit_decides() {
         assert_eq!(unknown.is_some(), is_unknown, "{requirements}");
     }
 }
+
+#[test]
+fn a_static_list_disables_a_module_only_where_no_typo_can_explain_its_absence() {
+    use crate::configuration::Configuration;
+    let requirements =
+        Requirements::deserialize(serde_json::json!({"modules": {"mandatory": [{"name": "db"}]}})).unwrap();
+    // The states of `platform.modules` since the start of the operator.
+    for (lists, is_unknown) in [
+        (&["{db: 1.0.0}", "{bd: 1.0.0}"][..], true),
+        (&["{bd: 1.0.0}"], true),
+        (&["{db: 1.0.0, a: 1.0.0}", "{bd: 1.0.0, a: 1.0.0}", "{bd: 1.0.0}"], true),
+        (&["{db: 1.0.0}", "{bd: disabled}"], true),
+        (&["{db: 1.0.0, a: 1.0.0}", "{a: 1.0.0}"], false),
+        (&["{db: 1.0.0, a: 1.0.0}", "{a: 1.0.0}", "{a: 1.0.0, b: 1.0.0}"], false),
+        (&["{db: 1.0.0, a: 1.0.0}", "{a: 1.0.0}", "{db: 1.0.0}", "{bd: 1.0.0}"], true),
+        (&["{db: 1.0.0}", "{db: disabled, a: 1.0.0}"], false),
+        (&["{db: disabled, a: 1.0.0}"], false),
+        (&["{}"], false),
+    ] {
+        let mut current = Configuration::default();
+        for list in lists {
+            let text = format!("kind: OperatorConfiguration\nplatform: {{modules: {list}}}");
+            let mut next = Configuration::parse("c.yaml", &text).unwrap();
+            next.track_removed_modules(&current);
+            current = next;
+        }
+        assert!(!requirements.unmet(&current.platform).is_empty());
+        assert_eq!(
+            requirements.unknown(&current.platform, &current.absent_modules()).is_some(),
+            is_unknown,
+            "{lists:?}"
+        );
+    }
+}

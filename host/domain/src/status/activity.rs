@@ -51,7 +51,9 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     }
     // What failed for an earlier wish says nothing of the one that is being tried.
     let new_wish = head.is_some() && facts.reconciled != facts.generation;
-    let untried = new_wish && failure.is_none() && facts.failing_hooks.is_empty();
+    // A hook's new values or a change of the platform replace the task that failed, but not the spec.
+    let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| it.retry_after_ms.is_none());
+    let untried = new_wish && !has_failed && facts.failing_hooks.is_empty();
     match (blockers.first(), facts.unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::Condition;
-use crate::event::{Failure, Loaded, Recorded};
+use super::availability::Availability;
+use super::{Condition, is_denial};
+use crate::approval::APPROVAL_REQUIRED;
+use crate::event::{Desired, Failure, Loaded, Recorded};
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
+use crate::queue::Time;
 use crate::release::tracking::Tracking;
 
 pub(super) const WAIT_FOR_READINESS: &str = "WaitForReadiness";
@@ -50,14 +53,19 @@ pub struct Facts {
     pub(crate) configured: Condition,
     pub(crate) hooks: Condition,
     pub(crate) manifests: Condition,
+    /// The last failure of the lifecycle, until a reconciliation succeeds or the spec changes.
+    pub(super) last_failure: Option<Failure>,
     /// What a converge asks of a module beside its runs.
     pub(super) converge: Condition,
-    /// Why its requirements are unknown.
+    /// Why its requirements freeze it.
     pub(crate) frozen: Option<Failure>,
+    /// The unmet requirements that suspend it when its maintenance ends.
+    pub(crate) unmet_in_maintenance: Vec<String>,
     /// The failing module that it waits for.
     pub(crate) held_up_by: Option<String>,
     /// None until the objects were observed.
     pub(crate) health: Option<Arc<ApplicationHealth>>,
+    pub(crate) availability: Availability,
     /// The objects that differ from the release.
     pub(crate) edited: Vec<String>,
     pub(crate) installed: bool,
@@ -104,6 +112,19 @@ impl Facts {
         self.served = recorded.version.is_some();
     }
 
+    /// Records a new state of the object. What failed for another spec says nothing about this one.
+    pub(crate) fn observed(&mut self, old: Option<&Desired>, new: &Desired) {
+        self.generation = new.generation;
+        // Automatic updates, settings sources and rollbacks do not change the generation.
+        let is_same = old.is_some_and(|old| {
+            (old.generation, &old.version, &old.settings, old.rollback_to)
+                == (new.generation, &new.version, &new.settings, new.rollback_to)
+        });
+        if !is_same {
+            self.last_failure = None;
+        }
+    }
+
     /// Objects are being applied, or a hook is in trouble.
     pub(crate) fn has_news(&self) -> bool {
         [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. }))
@@ -119,7 +140,18 @@ impl Facts {
     }
 
     pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
-        self.health.as_ref().and_then(|health| health.unhealthy()).or_else(|| self.unready())
+        self.unscaled().or_else(|| self.unready())
+    }
+
+    /// Why the objects are not healthy.
+    pub(crate) fn unscaled(&self) -> Option<Unhealthy> {
+        Some(self.availability.explain(self.health.as_ref()?.unhealthy()?))
+    }
+
+    /// The availability of the workloads at `now`.
+    pub(crate) fn availability_at(&self, now: Time) -> Availability {
+        let is_applying = matches!(self.manifests, Condition::False { .. }) && self.manifests.failure().is_none();
+        self.availability.next(self.health.as_deref(), is_applying, now)
     }
 
     /// The first readiness binding that has not passed.
@@ -164,8 +196,20 @@ impl Facts {
         self.converge = failure.map_or(Condition::True, |failure| Condition::failed(reason, failure));
     }
 
+    /// An apply or a rollback has started. A retry keeps showing the failure.
     pub(crate) fn applying(&mut self) {
+        if self.last_failure.is_none() {
+            self.forget_hook_failure();
+        } else if self.manifests.failure().is_some() {
+            return;
+        }
         self.manifests = Condition::no("ApplyingManifests", "the objects of the package are being applied");
+    }
+
+    fn forget_hook_failure(&mut self) {
+        if self.hooks.failure().is_some() {
+            self.hooks = Condition::Unknown;
+        }
     }
 
     pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
@@ -186,6 +230,7 @@ impl Facts {
             self.probes.clear();
         }
         self.reconciled = self.generation;
+        self.last_failure = None;
         self.served = true;
         self.suspended = false;
         self.installed = true;
@@ -193,6 +238,7 @@ impl Facts {
 
     pub(crate) fn suspended(&mut self) {
         self.suspended = true;
+        self.last_failure = None;
         self.manifests = Condition::Unknown;
         self.hooks = Condition::Unknown;
         self.health = None;
@@ -202,10 +248,12 @@ impl Facts {
     }
 
     pub(crate) fn failed(&mut self, task: &Task, failure: &Failure) {
+        // Waiting for approval ends when the apply starts.
+        self.last_failure = (failure.reason != APPROVAL_REQUIRED).then(|| failure.clone());
         match task {
-            Task::Deploy { .. } => self.filesystem = Condition::failed("DownloadFailed", failure),
+            Task::Deploy { .. } => self.filesystem = Condition::failed(reason_or("DownloadFailed", failure), failure),
             Task::Load { .. } | Task::Switch(_) => {
-                self.loaded = Condition::failed("LoadFromFilesystemFailed", failure);
+                self.loaded = Condition::failed(reason_or("LoadFromFilesystemFailed", failure), failure);
             }
             Task::Configure => self.configured = Condition::failed("SettingsInvalid", failure),
             Task::Enable(_) => self.hooks = Condition::failed("HookInitializationFailed", failure),
@@ -215,9 +263,16 @@ impl Facts {
                 self.hooks = Condition::failed("HookFailed", failure);
             }
             Task::Run { .. } | Task::Rollback(_) => {
+                // The status shows a hook's failure first, but this one is newer.
+                self.forget_hook_failure();
                 self.manifests = Condition::failed("ManifestsApplyFailed", failure);
             }
             Task::Requirements | Task::Disable(_) | Task::CheckDrift | Task::Remove { .. } => {}
         }
     }
+}
+
+/// A package that is denied keeps the reason of the denial: nothing is wrong with its download or its files.
+fn reason_or<'a>(general: &'a str, failure: &'a Failure) -> &'a str {
+    if is_denial(&failure.reason) { &failure.reason } else { general }
 }

@@ -11,6 +11,9 @@ use crate::identity::ApplicationId;
 use crate::pipeline::step;
 use crate::queue::{Ticket, Time};
 
+mod availability;
+mod failures;
+
 fn hooks() -> Vec<HookDeclaration> {
     let stages = [Stage::OnStartup, Stage::BeforeHelm, Stage::AfterHelm, Stage::BeforeDeleteHelm];
     vec![hook("prepare", stages.iter().map(|stage| at(*stage, 0)).collect())]
@@ -346,10 +349,10 @@ fn an_installed_application_shows_what_is_wrong_with_it() {
             ],
         ),
         (
-            "a rollout",
+            "an object that is Progressing",
             Scene::ready().then(health("Progressing", "1 of 2")),
             &[
-                "Degraded | 1 of 2 | a rollout is in progress",
+                "Degraded | 1 of 2 | `barbless why` shows the cause",
                 "generation 1 version 1.0.0 deletion -",
                 "Installed=True Installed | ",
                 "Scaled=False Reconciling | 1 of 2",

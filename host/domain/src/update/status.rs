@@ -57,6 +57,8 @@ pub(super) struct Upgrade {
     pub(super) installed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) degraded_since: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) unavailable_since: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -218,6 +218,37 @@ fn only_lasting_degradation_within_the_period_rolls_back() {
 }
 
 #[test]
+fn only_unavailability_that_begins_within_the_period_and_lasts_as_long_rolls_back() {
+    let (up, restarted) = (&Rollout::Installed, &Rollout::Unassessed);
+    let (down, degraded) = (&Rollout::Unavailable("no Pod".into()), &Rollout::Degraded("stalled".into()));
+    // Each state follows so many seconds after the one before.
+    for (period, states, expected) in [
+        ("5m", &[(299, down), (300, down)][..], "1.0.0"),
+        ("5m", &[(10, down), (299, down)], "1.0.1"),
+        ("5m", &[(300, down), (600, down)], "1.0.1"),
+        ("5m", &[(10, down), (200, up), (10, down), (200, down)], "1.0.1"),
+        ("5m", &[(290, down), (20, up), (1, down), (600, down)], "1.0.1"),
+        ("5m", &[(290, down), (60, degraded), (10, degraded)], "1.0.0"),
+        ("5m", &[(10, down), (100, degraded), (1, down), (20, degraded)], "1.0.1"),
+        ("5m", &[(10, down), (900, restarted), (1, down)], "1.0.0"),
+        ("5m", &[(10, down), (900, restarted), (1, up), (1, down), (600, down)], "1.0.1"),
+        ("5m", &[(295, degraded), (60, restarted), (1, degraded)], "1.0.0"),
+        ("5s", &[(1, down), (29, down)], "1.0.1"),
+        ("5s", &[(1, down), (30, down)], "1.0.0"),
+    ] {
+        let rollback = json!({"enabled": true, "observationPeriod": period});
+        let mut case = Case::new(json!({"update": {"versions": "*"}, "autoRollback": rollback}), &["1.0.1"]);
+        case.path();
+        for (seconds, rollout) in states {
+            assert_eq!(case.desired().version, "1.0.1", "{states:?}");
+            case.wait(*seconds);
+            case.step(rollout);
+        }
+        assert_eq!(case.desired().version, expected, "{period} {states:?}");
+    }
+}
+
+#[test]
 fn another_spelling_of_the_same_version_is_no_change() {
     let mut case = Case::new(json!({"update": {"mode": "Auto", "versions": "^1"}}), VERSIONS);
     assert_eq!(case.path(), ["1.3.0"]);

@@ -32,6 +32,17 @@ pub(super) async fn tolerate_hook_failure(context: &Context, hook: &str, attempt
     Answer::HookRan { values_changed: false }
 }
 
+/// Tells the pipeline that a package is unavailable in a terminating namespace, where a deletion must not wait for it.
+pub(super) async fn mark_unavailable_package(context: &Context, answer: Answer) -> Answer {
+    let Answer::Failed(failure) = &answer else { return answer };
+    let (id, is_deleted) = (&context.instance.id, context.instance.data().uninstalling);
+    if !is_deleted || id.is_module() || !context.services.cluster.is_namespace_terminating(id).await.unwrap_or(false) {
+        return answer;
+    }
+    let message = format!("{}: {}", failure.reason, failure.message);
+    Answer::Failed(Failure { reason: "NamespaceTerminating".to_owned(), message, ..failure.clone() })
+}
+
 /// Deletes the objects outside the namespace, with the rights that the application still has.
 pub(super) async fn uninstall(context: &Arc<Context>, token: &CancellationToken) -> Result<(), Failure> {
     health::stop(context);

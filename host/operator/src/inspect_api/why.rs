@@ -260,12 +260,16 @@ impl Diagnosis {
                 (_, "LoadFromFilesystemFailed") => {
                     (format!("barbless queue dump {application} -o yaml"), "the full error")
                 }
+                _ if barbless_domain::status::is_denial(reason) => {
+                    (format!("barbless queue dump {application} -o yaml"), "the full error")
+                }
                 (_, "SettingsInvalid") => (edit.clone(), "fix spec.settings"),
                 (_, "ManifestsApplyFailed") if self.causes.is_empty() => {
                     (format!("barbless render {application}"), "the objects that are to be applied")
                 }
                 _ => continue,
             };
+            let message = message.strip_prefix(&format!("{reason}: ")).unwrap_or(message);
             self.causes.push(vec![link(format!("condition {kind}"), format!("{reason}: {message}"))]);
             self.suggest(command, purpose);
         }

@@ -138,6 +138,35 @@ async fn an_upgrade_that_turns_degraded_is_rolled_back_until_the_spec_changes() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_whose_pods_crash_after_the_rollout_is_rolled_back_by_the_next_process() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.publish(&plain("shop", "2.0.0", "").with("templates/server.yaml", &deployment("server").0.to_string()));
+    stage.install("a", "shop", json!({})).await;
+    stage.change("a", json!({"autoRollback": {"enabled": true, "observationPeriod": "30s"}})).await;
+    let operator = stage.operator(&[]).await;
+    runs(&stage, "1.0.0").await;
+    stage.change("a", json!({"packageVersion": "2.0.0"})).await;
+    runs(&stage, "2.0.0").await;
+    // The Deployment stays Progressing, because its progress deadline is ten minutes away.
+    let template = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "crash"}}});
+    stage.send("PATCH", "apis/apps/v1", "deployments/server", &json!({"spec": {"template": template}})).await.unwrap();
+    // The health and `status.update` have different writers.
+    let is_unavailable = |it: &Value| {
+        it["status"]["update"]["upgrade"]["unavailableSince"].is_string()
+            && it["status"]["health"]["status"] == "Progressing"
+    };
+    let a = stage.until("a", "unavailable", is_unavailable).await;
+    assert!(!a["status"]["summary"].to_string().contains("rollout"), "{a}");
+    operator.stop().await;
+
+    let _operator = stage.operator(&[]).await;
+    stage.shows("a", "version", json!("1.0.0")).await;
+    let a = stage.until("a", "rolled back", |it| condition(it, "RequestsAccepted") == "False/UpgradeRolledBack").await;
+    assert!(a["status"]["update"]["failed"][0]["message"].as_str().unwrap().contains("/server has Pods"), "{a}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_manual_rollback_pauses_updates_also_after_a_restart_without_the_package() {
     let stage = Stage::new().await;
     let name = &format!("h-{}", stage.api.namespace());

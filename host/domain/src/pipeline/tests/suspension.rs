@@ -92,3 +92,77 @@ fn a_requirement_that_is_lost_and_met_again_within_a_pause_suspends_nothing() {
         assert_eq!(world.take_log().contains(&"Uninstall".to_owned()), suspended);
     }
 }
+
+fn in_maintenance() -> Desired {
+    Desired { maintenance: true, generation: 2, ..desired("1.0.0") }
+}
+
+fn lost() -> Event {
+    Event::Requirements(vec!["x is off".to_owned()])
+}
+
+fn assert_frozen(world: &mut World) {
+    while world.answer() {}
+    assert!(world.released.is_some() && !world.log.iter().any(|it| it.contains("DeleteHelm")), "{:?}", world.log);
+    assert_eq!(condition(world, "Frozen").as_deref(), Some("True RequirementsUnmet"));
+    assert_eq!(condition(world, "Installed").as_deref(), Some("True Installed"));
+}
+
+#[test]
+fn maintenance_defers_a_suspension_until_it_ends() {
+    for is_met_again in [false, true] {
+        let mut world = installed();
+        world.send(Event::Observed(in_maintenance()));
+        world.settle();
+        world.send(lost());
+        assert_frozen(&mut world);
+        if is_met_again {
+            world.send(Event::Requirements(vec![]));
+        }
+        world.send(Event::Observed(Desired { generation: 3, ..desired("1.0.0") }));
+        world.settle();
+        assert_eq!(world.log.contains(&"Uninstall".to_owned()), !is_met_again);
+        assert_eq!(world.app.status().summary.state, if is_met_again { "Ready" } else { "Suspended" });
+    }
+}
+
+#[test]
+fn maintenance_cancels_a_suspension_that_has_not_started() {
+    let awaits_approval = |world: &mut World| {
+        world.send(lost());
+        world.fail("ApprovalRequired");
+    };
+    let awaits_cancellation = |world: &mut World| {
+        world.send(Event::PlatformChanged);
+        world.send(lost());
+    };
+    for prepare in [awaits_approval, awaits_cancellation] {
+        let mut world = installed();
+        prepare(&mut world);
+        world.send(Event::Observed(in_maintenance()));
+        assert_frozen(&mut world);
+        world.send(Event::Requirements(vec![]));
+        world.settle();
+        assert!(!world.log.contains(&"Uninstall".to_owned()), "{:?}", world.log);
+        assert_eq!(world.app.status().summary.state, "Ready");
+    }
+}
+
+#[test]
+fn a_new_process_does_not_suspend_an_application_in_maintenance() {
+    let mut world = World { released: Some(released("d1", true)), ..World::new() };
+    let recorded = crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
+    world.send(Event::Observed(Desired { recorded, ..in_maintenance() }));
+    while world.log.last().is_none_or(|word| word != "CheckRequirements") {
+        assert!(world.answer());
+    }
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Answer::Requirements(vec!["x is off".into()])));
+    assert_frozen(&mut world);
+
+    // The version that ends the maintenance has no such requirement.
+    world.send(Event::Observed(Desired { generation: 3, ..desired("2.0.0") }));
+    world.settle();
+    assert!(!world.log.contains(&"Uninstall".to_owned()), "{:?}", world.log);
+    assert_eq!(world.app.installed_version(), Some("2.0.0"));
+}
