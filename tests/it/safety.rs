@@ -13,6 +13,7 @@ mod local_failures;
 mod local_files;
 mod mistakes;
 mod namespaces;
+mod neighbours;
 pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;

@@ -27,6 +27,7 @@ mod lease;
 mod limits;
 mod module;
 mod perform;
+mod policy;
 mod preview;
 mod recent;
 mod record;
@@ -56,6 +57,8 @@ pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease, PROCESS_ANNOTATION};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure, WriteCheck};
+#[doc(hidden)]
+pub use policy::stored_exemptions;
 pub use preview::{Foreseen, ForeseenOperation, PlannedChange, Role, SettledField, harmless};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,

@@ -341,10 +341,10 @@ impl Work<'_> {
         check.check(&self.operation.target, before, after).await.map_err(Refusal::Checked)
     }
 
-    /// The API server merges an apply into the live object, so a dry run has to show the resulting Pod template.
+    /// The API server merges an apply into the live object, so a dry run has to show the resulting spec.
     async fn check_apply(&self, live: Option<&Value>, object: &Value) -> Result<(), Refusal> {
         let is_merged = live.is_some() && self.operation.subresource.is_none();
-        if !is_merged || self.cluster.write_check.is_none() || !policy::has_pod_template(&self.operation.target) {
+        if !is_merged || self.cluster.write_check.is_none() || !policy::is_checked_as_whole(&self.operation.target) {
             return self.check_write(live, object).await;
         }
         let dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));

@@ -160,7 +160,7 @@ pub enum Verb {
     Validate,
     /// See, refuse and change them, by a mutating webhook.
     Mutate,
-    /// Refer to a ServiceAccount, Secret or PVC that the application does not own.
+    /// Refer to an object that the application does not own, such as a Secret.
     Use,
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::operate::{Performed, give, hooks, site, with_hooks};
 use crate::world::World;
 
-const CONFIGURATION: &str = "{kind: OperatorConfiguration, grants: [{packages: ['*'], asRequested: true, \
+const CONFIGURATION: &str = "{kind: OperatorConfiguration, enforcement: enforce, grants: [{packages: ['*'], asRequested: true, \
     permissions: [{apiGroups: [apps], kinds: [Deployment], verbs: [create, apply, patch]}]}]}";
 
 fn deployment(name: &str, is_privileged: bool) -> Value {
@@ -50,5 +50,17 @@ async fn no_operation_makes_or_changes_a_privileged_pod_template() {
         assert_eq!((performed.results(), performed.reason()), (vec![result], reason), "{application}");
         let agent = performed.app.object("apps/v1", "Deployment", "agent").await.unwrap();
         assert_eq!(agent["spec"]["template"]["spec"]["containers"].as_array().unwrap().len(), 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_operation_adopts_the_replica_set_of_somebody_else() {
+    let world = site().await;
+    let mut theirs = deployment("theirs", false);
+    (theirs["kind"], theirs["metadata"]["labels"]) = (json!("ReplicaSet"), json!({"app": "theirs"}));
+    world.cluster.apply_object("kubectl", world.namespace(), &theirs).await.unwrap();
+    for (name, result, reason) in [("theirs", "Failed", "NotGranted"), ("ours", "Done", "")] {
+        let performed = perform(&world, name, give("create", deployment(name, false))).await;
+        assert_eq!((performed.results(), performed.reason()), (vec![result], reason), "{name}");
     }
 }

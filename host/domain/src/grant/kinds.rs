@@ -89,9 +89,6 @@ pub(super) fn is_cluster_scoped(gvk: &Gvk) -> bool {
     }
 }
 
-/// The core kinds that the verb `use` applies to.
-pub(super) const USABLE: [&str; 3] = ["ServiceAccount", "Secret", "PersistentVolumeClaim"];
-
 /// Whether Kubernetes itself serves the group. Others that end in `k8s.io`, such as the Gateway API, are CRDs.
 pub(super) fn is_built_in(gvk: &Gvk) -> bool {
     const GROUPS: &str = "admissionregistration apiextensions apiregistration authentication authorization certificates \
@@ -101,21 +98,4 @@ pub(super) fn is_built_in(gvk: &Gvk) -> bool {
         Some(group) => GROUPS.split(' ').any(|it| it == group),
         None => matches!(gvk.group.as_str(), "" | "apps" | "autoscaling" | "batch" | "extensions" | "policy"),
     }
-}
-
-/// Where a built-in kind has the metadata and spec of a Pod.
-pub(super) fn pod_template_pointer(gvk: &Gvk) -> Option<&'static str> {
-    match (gvk.group.as_str(), gvk.kind.as_str()) {
-        ("", "Pod") => Some(""),
-        ("", "PodTemplate") => Some("/template"),
-        ("", "ReplicationController")
-        | ("apps", "Deployment" | "ReplicaSet" | "StatefulSet" | "DaemonSet")
-        | ("batch", "Job") => Some("/spec/template"),
-        ("batch", "CronJob") => Some("/spec/jobTemplate/spec/template"),
-        _ => None,
-    }
-}
-
-pub(super) fn pod_template<'a>(gvk: &Gvk, object: &'a serde_json::Value) -> Option<&'a serde_json::Value> {
-    object.pointer(pod_template_pointer(gvk)?)
 }

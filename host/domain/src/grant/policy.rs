@@ -1,36 +1,48 @@
 //! The policy for the content of every write. Templates, Helm hooks, rollbacks and the results of hook operations all pass it.
 //!
-//! [`needs_of`] lists what an object uses. [`Policy::violation`] compares one need with the grant and with the live object
-//! that it refers to. [`Policy::decide`] denies or reports the violations.
+//! The table in `classes` says what is checked for each kind. [`needs_of`] lists what an object uses, and a `Review` adds
+//! the live objects that its selectors and claim templates reach. [`Policy::violation`] compares one need with the grant and
+//! with the live object that it refers to. [`Policy::decide`] denies or reports the violations.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 
+use self::classes::Class;
+use self::references::{CLAIM, References, v1};
 use super::needs::{MissingPermission, consolidate, flow_mapping};
 use super::reach::{Place, Wanted};
 use super::{Grant, INSTANCE_LABEL, Permission, Verb, kinds, matches_glob, other_owner};
 use crate::event::Failure;
-use crate::identity::{ApplicationId, ObjectRef};
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::release::{CREATOR_ANNOTATION, Directives, Ownership};
 
+mod classes;
+mod exemptions;
+mod neighbours;
 pub mod pod_security;
 mod references;
+mod review;
+mod selector;
 #[cfg(test)]
 mod tests;
 
+pub use exemptions::Exemptions;
+#[doc(hidden)]
+pub use neighbours::{Answer, Query};
 pub use pod_security::PodSecurity;
+#[doc(hidden)]
+pub use review::Review;
 
-/// On a ServiceAccount, Secret or PVC: the applications whose Pods may use it, comma-separated.
+/// On an object that others refer to: the applications that may use it, comma-separated.
 pub const USABLE_BY: &str = "packages.deckhouse.io/usable-by";
 /// The Secret with the key that signs release records, in the operator's namespace.
 pub const RECORD_KEY_SECRET: &str = "barbless-record-key";
 /// Violations that one message describes.
 const DESCRIBED_MAX: usize = 10;
-/// Exemptions of one release. They are stored in each of its records.
-const EXEMPTIONS_MAX: usize = 1_000;
+const NOT_OWNED: &str = "the application does not own";
 
 /// Which violations are denied. The others are reported.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -51,7 +63,10 @@ pub enum Enforcement {
 pub enum Need {
     /// A Pod setting that the given Pod Security level forbids.
     Pod(PodSecurity, String),
-    /// A reference to a ServiceAccount, Secret or PVC.
+    /// Internal.
+    #[doc(hidden)]
+    Other(Requirement),
+    /// A reference to another object, such as a Secret or the target of an autoscaler.
     Use(ObjectRef),
     /// A reference to a release record or to the operator's keys.
     HostSecret(String),
@@ -63,12 +78,51 @@ pub enum Need {
     ExternalIp(String),
 }
 
+/// A need whose form is not part of the stable API. Internal.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Requirement(Rule);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Rule {
+    /// A [`Need::Pod`] of one workload, so that its exemption covers no other.
+    Pod { level: PodSecurity, setting: String, workload: String },
+    /// An object of a built-in kind that needs a permission.
+    Kind(ObjectRef),
+    /// A priority class whose Pods preempt all others.
+    SystemPriority(String),
+    /// A PodDisruptionBudget for all Pods of this namespace.
+    AllPods(String),
+    /// A search reaches this object of somebody else. If that `came_later` than the reference, the write changes nothing
+    /// for it, and a denial would let a neighbour stop the application's upgrades.
+    Affects { key: String, effect: &'static str, target: ObjectRef, came_later: bool },
+    /// A search cannot read the objects of this kind.
+    Unchecked { key: String, gvk: Gvk, namespace: String, risks_data: bool },
+}
+
+impl From<Rule> for Need {
+    fn from(rule: Rule) -> Self {
+        Self::Other(Requirement(rule))
+    }
+}
+
+/// How the rules of 0.1.1 treated a need.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum FirstEdition {
+    Same,
+    Unchecked,
+    /// Its exemption had this key.
+    Key(String),
+}
+
 impl Need {
     /// The live object that [`Policy::violation`] has to see.
     #[must_use]
     pub fn subject(&self) -> Option<&ObjectRef> {
         match self {
-            Self::Use(target) | Self::Overwrite(target) => Some(target),
+            Self::Use(target) | Self::Overwrite(target) | Self::Other(Requirement(Rule::Affects { target, .. })) => {
+                Some(target)
+            }
             _ => None,
         }
     }
@@ -76,13 +130,33 @@ impl Need {
     /// Its name in stored [`Exemptions`]. Never change these strings.
     fn key(&self) -> String {
         let name = |it: &ObjectRef| format!("{}/{}/{}/{}", it.gvk.group, it.gvk.kind, it.namespace, it.name);
+        let kind = |it: &ObjectRef| format!("kind:{}/{}", it.gvk.group, it.gvk.kind);
         match self {
             Self::Pod(_, setting) => format!("pod:{setting}"),
             Self::Use(target) => format!("use:{}", name(target)),
             Self::HostSecret(name) => format!("host:{name}"),
             Self::Overwrite(target) => format!("overwrite:{}", name(target)),
-            Self::CustomResource(target) => format!("kind:{}/{}", target.gvk.group, target.gvk.kind),
+            Self::CustomResource(target) => kind(target),
             Self::ExternalIp(address) => format!("externalIP:{address}"),
+            Self::Other(Requirement(rule)) => match rule {
+                Rule::Pod { setting, workload, .. } => format!("workload:{workload}:{setting}"),
+                Rule::Kind(target) => kind(target),
+                Rule::SystemPriority(class) => format!("priority:{class}"),
+                Rule::AllPods(namespace) => format!("allPods:{namespace}"),
+                Rule::Affects { key, .. } | Rule::Unchecked { key, .. } => key.clone(),
+            },
+        }
+    }
+
+    fn in_first_edition(&self) -> FirstEdition {
+        let was_usable = |gvk: &Gvk| ["ServiceAccount", "Secret", CLAIM].into_iter().any(|kind| gvk.is_core(kind));
+        match self {
+            Self::Other(Requirement(Rule::Pod { level, setting, .. })) => {
+                FirstEdition::Key(Self::Pod(*level, setting.clone()).key())
+            }
+            Self::Other(_) => FirstEdition::Unchecked,
+            Self::Use(target) if !was_usable(&target.gvk) => FirstEdition::Unchecked,
+            _ => FirstEdition::Same,
         }
     }
 }
@@ -90,10 +164,15 @@ impl Need {
 /// What a rendered object needs.
 #[must_use]
 pub fn needs_of(target: &ObjectRef, object: &Value) -> BTreeSet<Need> {
-    let mut needs = needs_of_content(target, object);
-    if !kinds::is_built_in(&target.gvk) {
-        needs.insert(Need::CustomResource(target.clone()));
-    }
+    let mut needs = References::of(target, object).needs;
+    needs.extend(match classes::of(&target.gvk) {
+        Some(Class::Harmless | Class::Checked(_)) => None,
+        None if !kinds::is_built_in(&target.gvk) => Some(Need::CustomResource(target.clone())),
+        // The grant checks these itself, whatever the enforcement.
+        Some(Class::Forbidden) => None,
+        _ if target.namespace.is_empty() || kinds::gives_rights(&target.gvk) => None,
+        Some(Class::Permission) | None => Some(Rule::Kind(target.clone()).into()),
+    });
     if Directives::of(object).ownership == Ownership::Anyone {
         needs.insert(Need::Overwrite(target.clone()));
     }
@@ -104,31 +183,34 @@ pub fn needs_of(target: &ObjectRef, object: &Value) -> BTreeSet<Need> {
 /// had before. A Pod spec that changes is checked as a whole, because a new image runs with the old privileges.
 #[must_use]
 pub fn needs_of_change(target: &ObjectRef, before: Option<&Value>, after: &Value) -> BTreeSet<Need> {
-    let mut needs = needs_of_content(target, after);
+    let mut needs = References::of(target, after).needs;
     if let Some(before) = before {
-        let old = needs_of_content(target, before);
-        let spec = |object| kinds::pod_template(&target.gvk, object).map(|it| &it["spec"]);
+        let old = References::of(target, before).needs;
+        let spec = |object| classes::pod_template(&target.gvk, object).map(|it| &it["spec"]);
         let is_pod_changed = spec(before) != spec(after);
         needs.retain(|need| !old.contains(need) || (is_pod_changed && matches!(need, Need::Pod(..))));
     }
     needs
 }
 
-/// Whether a part of this object can pass although the whole does not.
+/// Whether objects of this kind have a Pod spec.
 #[must_use]
 pub fn has_pod_template(target: &ObjectRef) -> bool {
-    kinds::pod_template_pointer(&target.gvk).is_some()
+    classes::pod_template_pointer(&target.gvk).is_some()
 }
 
-fn needs_of_content(target: &ObjectRef, object: &Value) -> BTreeSet<Need> {
-    let mut needs = references::of(target, object);
-    if let Some(pod) = kinds::pod_template(&target.gvk, object) {
-        needs.extend(pod_security::forbidden(pod).into_iter().map(|(level, setting)| Need::Pod(level, setting)));
-    }
-    if target.gvk.is_core("Service") {
-        needs.extend(items(&object["spec"]["externalIPs"]).map(|it| Need::ExternalIp(text(it).to_owned())));
-    }
-    needs
+/// Whether a part of this object can pass although the whole does not. Internal.
+#[doc(hidden)]
+#[must_use]
+pub fn is_checked_as_whole(target: &ObjectRef) -> bool {
+    matches!(classes::of(&target.gvk), Some(Class::Checked(_)))
+}
+
+/// Whether the table of built-in namespaced kinds has this one. Internal.
+#[doc(hidden)]
+#[must_use]
+pub fn is_classified(gvk: &Gvk) -> bool {
+    classes::of(gvk).is_some()
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -137,50 +219,6 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
-}
-
-/// What an installed release may keep using without a grant: whatever was reported instead of denied, and all that a release
-/// of 0.1.0 had.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exemptions {
-    package: String,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    needs: BTreeSet<String>,
-    /// The version that was installed before there was a policy. What its hooks write is not known in advance.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    hooks_of: Option<String>,
-}
-
-impl Exemptions {
-    /// None, for a release of this package.
-    #[must_use]
-    pub fn new(package: &str) -> Self {
-        Self { package: package.to_owned(), ..Self::default() }
-    }
-
-    /// Those of a release that was installed before there was a policy.
-    #[must_use]
-    pub fn of_legacy<'a>(
-        (package, version): (&str, &str),
-        objects: impl IntoIterator<Item = (&'a ObjectRef, &'a Value)>,
-    ) -> Self {
-        let needs = objects.into_iter().flat_map(|(target, object)| needs_of(target, object));
-        Self { needs: needs.map(|it| it.key()).collect(), hooks_of: Some(version.to_owned()), ..Self::new(package) }
-    }
-
-    /// The package that they apply to.
-    #[must_use]
-    pub fn package(&self) -> &str {
-        &self.package
-    }
-
-    /// Adds others, unless they belong to another package.
-    pub fn merge(&mut self, other: &Self) {
-        if other.package == self.package {
-            self.needs.extend(other.needs.iter().cloned());
-            self.hooks_of = self.hooks_of.take().or_else(|| other.hooks_of.clone());
-        }
-    }
 }
 
 /// Where a write comes from.
@@ -195,6 +233,8 @@ pub enum Origin<'a> {
 /// The least strict [`Enforcement`] that denies a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DeniedBy {
+    /// It is only reported, and becomes no exemption.
+    None,
     Enforce,
     Compatible,
     /// Whatever the enforcement and the exemptions.
@@ -207,6 +247,7 @@ pub struct Violation {
     reason: &'static str,
     denied_by: DeniedBy,
     key: String,
+    first_edition: FirstEdition,
     message: String,
     remedy: String,
     permission: Option<Permission>,
@@ -286,26 +327,56 @@ impl Policy {
             reason,
             denied_by,
             key: need.key(),
+            first_edition: need.in_first_edition(),
             message: format!("{source}: {what}"),
             remedy: remedy.to_owned(),
             permission: None,
         };
-        let wanted = |verb, target| Wanted { verb, ..Wanted::apply(application, target) };
-        let permission_by_name = |verb, target| {
-            let wanted: Wanted<'_> = wanted(verb, target);
+        let permission_by_name = |verb, target: &ObjectRef| {
+            let wanted = Wanted { verb, ..Wanted::apply(application, target) };
             // The same permission has to serve every instance of the package.
             let name = wanted.name.unwrap_or_default();
             let pattern =
                 if application.is_module() { name.to_owned() } else { name.replacen(application.name(), "*", 1) };
             Permission { names: Some(vec![pattern]), ..wanted.permission(grant) }
         };
+        let unless_granted = |wanted: Wanted<'_>, denied_by, what: String, remedy: &str| {
+            let violation = violation("NotGranted", denied_by, what, remedy);
+            (!wanted.is_in(grant)).then(|| violation.needing(wanted.permission(grant)))
+        };
+        let use_of = |target: &ObjectRef, denied_by, does: &str, unread: &str| {
+            let ObjectRef { gvk, name, .. } = target;
+            let what = |why: &str| format!("{does} {} '{name}', which {why}", gvk.kind);
+            let consent = format!("annotate the {} with {USABLE_BY}={}", gvk.kind, consent_name(application, target));
+            match live {
+                Some(live) if is_own(application, target, live) || consents(application, target, live) => return None,
+                Some(live) if instance_of(live).is_some() => {
+                    let what = what("belongs to another application or module");
+                    return Some(violation("ForeignObject", denied_by, what, &consent));
+                }
+                _ => {}
+            }
+            // A hook that can write the object can also label it as its own, and one that can read a Secret can copy it.
+            let reads = gvk.is_core("Secret").then_some(Verb::Watch);
+            let mut verbs = [Verb::Use, Verb::Apply, Verb::Patch].into_iter().chain(reads);
+            if verbs.any(|verb| Wanted { verb, ..Wanted::apply(application, target) }.is_in(grant)) {
+                return None;
+            }
+            let violation = match live {
+                Some(_) => violation("NotGranted", denied_by, what(NOT_OWNED), &consent),
+                None => violation("NotGranted", denied_by, what(unread), ""),
+            };
+            Some(violation.needing(permission_by_name(Verb::Use, target)))
+        };
         match need {
-            Need::Pod(level, setting) => (*level <= self.pod_security).then(|| {
-                let what = format!("{setting} violates the Pod Security level {}", self.pod_security.as_str());
-                let enough = if *level == PodSecurity::Baseline { "privileged" } else { "baseline" };
-                let remedy = format!("set `podSecurity: {enough}` in the grant");
-                violation("PodSecurityNotGranted", DeniedBy::Compatible, what, &remedy)
-            }),
+            Need::Pod(level, setting) | Need::Other(Requirement(Rule::Pod { level, setting, .. })) => {
+                (*level <= self.pod_security).then(|| {
+                    let what = format!("{setting} violates the Pod Security level {}", self.pod_security.as_str());
+                    let enough = if *level == PodSecurity::Baseline { "privileged" } else { "baseline" };
+                    let remedy = format!("set `podSecurity: {enough}` in the grant");
+                    violation("PodSecurityNotGranted", DeniedBy::Compatible, what, &remedy)
+                })
+            }
             Need::HostSecret(name) => {
                 let what = format!("refers to '{name}', which is a release record or a key of the operator");
                 Some(violation("HostObject", DeniedBy::All, what, "use a Secret of the application"))
@@ -315,50 +386,48 @@ impl Policy {
                 violation("NotGranted", DeniedBy::Enforce, what, "set `externalIPs: true` in the grant")
             }),
             Need::CustomResource(target) => {
-                let wanted = wanted(Verb::Apply, target);
-                let what = format!("the custom resource needs {wanted}");
-                let violation = violation("NotGranted", DeniedBy::Enforce, what, "");
-                (!wanted.is_in(grant)).then(|| violation.needing(wanted.permission(grant)))
+                let wanted = Wanted::apply(application, target);
+                unless_granted(wanted, DeniedBy::Enforce, format!("the custom resource needs {wanted}"), "")
             }
             Need::Overwrite(target) => {
                 let live = live?;
                 let is_offered = live["metadata"]["annotations"][CREATOR_ANNOTATION].is_string()
                     && Directives::of(live).ownership == Ownership::Anyone;
                 // The apply refuses an object of another application, whatever is granted.
-                if is_offered || instance_of(live).is_some() || wanted(Verb::Apply, target).is_in(grant) {
+                if is_offered || instance_of(live).is_some() || Wanted::apply(application, target).is_in(grant) {
                     return None;
                 }
                 let what = "would change an object that somebody else created".to_owned();
                 let violation = violation("NotGranted", DeniedBy::Compatible, what, "");
                 Some(violation.needing(permission_by_name(Verb::Apply, target)))
             }
-            Need::Use(target) => {
-                let what = |why: &str| format!("uses {} '{}', which {why}", target.gvk.kind, target.name);
-                let consent =
-                    format!("annotate the {} with {USABLE_BY}={}", target.gvk.kind, consent_name(application, target));
-                match live {
-                    Some(live) if is_own(application, target, live) || consents(application, target, live) => {
-                        return None;
-                    }
-                    Some(live) if instance_of(live).is_some() => {
-                        let what = what("belongs to another application or module");
-                        return Some(violation("ForeignObject", DeniedBy::Enforce, what, &consent));
-                    }
-                    _ => {}
-                }
-                // A hook that can write the object can also label it as its own, and one that can read a Secret can copy it.
-                let reads = target.gvk.is_core("Secret").then_some(Verb::Watch);
-                let mut verbs = [Verb::Use, Verb::Apply, Verb::Patch].into_iter().chain(reads);
-                if verbs.any(|verb| wanted(verb, target).is_in(grant)) {
-                    return None;
-                }
-                let violation = match live {
-                    Some(_) => {
-                        violation("NotGranted", DeniedBy::Enforce, what("the application does not own"), &consent)
-                    }
-                    None => violation("NotGranted", DeniedBy::Enforce, what("does not exist"), ""),
-                };
-                Some(violation.needing(permission_by_name(Verb::Use, target)))
+            Need::Use(target) => use_of(target, DeniedBy::Enforce, "uses", "does not exist or cannot be read"),
+            Need::Other(Requirement(Rule::Affects { effect, target, came_later, .. })) => {
+                use_of(target, if *came_later { DeniedBy::None } else { DeniedBy::Enforce }, effect, NOT_OWNED)
+            }
+            Need::Other(Requirement(Rule::Kind(target))) => {
+                let wanted = Wanted::apply(application, target);
+                unless_granted(wanted, DeniedBy::Enforce, format!("the kind can affect others, and needs {wanted}"), "")
+            }
+            Need::Other(Requirement(Rule::SystemPriority(class))) => {
+                let gvk = &v1("scheduling.k8s.io", "PriorityClass");
+                let wanted = Wanted { application, verb: Verb::Use, gvk, name: Some(class), place: Place::Cluster };
+                let what = format!("the priority class '{class}' is reserved for the system");
+                let permission = Permission { names: Some(vec![class.clone()]), ..wanted.permission(grant) };
+                unless_granted(wanted, DeniedBy::Enforce, what, "").map(|it| it.needing(permission))
+            }
+            Need::Other(Requirement(Rule::AllPods(namespace))) => {
+                let (gvk, what) = (&v1("", "Pod"), "its selector matches Pods of any application".to_owned());
+                let wanted = use_of_all(application, gvk, namespace);
+                unless_granted(wanted, DeniedBy::Enforce, what, "select the application's own labels")
+                    .filter(|_| namespace == application.namespace())
+            }
+            Need::Other(Requirement(Rule::Unchecked { gvk, namespace, risks_data, .. })) => {
+                let kinds = super::difference::plural(&gvk.kind);
+                let what = format!("cannot check that it leaves the {kinds} of others alone");
+                let remedy = format!("let the operator or the grant's ServiceAccount get and list {kinds}");
+                let denied_by = if *risks_data { DeniedBy::Enforce } else { DeniedBy::None };
+                unless_granted(use_of_all(application, gvk, namespace), denied_by, what, &remedy)
             }
         }
     }
@@ -373,27 +442,27 @@ impl Policy {
         origin: Origin<'_>,
         exemptions: &mut Exemptions,
     ) -> Result<Option<Failure>, Failure> {
-        let is_legacy_hook = matches!(origin, Origin::Hook(version) if exemptions.hooks_of.as_deref() == Some(version));
-        let is_exempt =
-            |it: &Violation| it.denied_by != DeniedBy::All && (is_legacy_hook || exemptions.needs.contains(&it.key));
-        let denied = Vec::from_iter(violations.iter().filter(|it| self.denies(it.denied_by) && !is_exempt(it)));
+        let is_denied = |it: &&Violation| self.denies(it.denied_by) && !exemptions.covers(it, origin);
+        let denied = Vec::from_iter(violations.iter().filter(is_denied));
         if let Some(denial) = describe(&denied) {
             return Err(denial);
         }
-        let room = EXEMPTIONS_MAX.saturating_sub(exemptions.needs.len());
-        let new = violations.iter().map(|it| it.key.clone()).filter(|key| !exemptions.needs.contains(key));
-        let new = Vec::from_iter(new.take(room));
-        exemptions.needs.extend(new);
+        exemptions.add(violations);
         Ok(describe(&Vec::from_iter(violations)))
     }
 
     fn denies(&self, denied_by: DeniedBy) -> bool {
         match denied_by {
+            DeniedBy::None => false,
             DeniedBy::Enforce => self.enforcement == Enforcement::Enforce,
             DeniedBy::Compatible => self.enforcement != Enforcement::Audit,
             DeniedBy::All => true,
         }
     }
+}
+
+fn use_of_all<'a>(application: &'a ApplicationId, gvk: &'a Gvk, namespace: &'a str) -> Wanted<'a> {
+    Wanted { application, verb: Verb::Use, gvk, name: None, place: Place::Namespace(namespace) }
 }
 
 fn describe(violations: &[&Violation]) -> Option<Failure> {

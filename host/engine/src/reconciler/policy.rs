@@ -1,15 +1,14 @@
 //! Applies [`barbless_domain::grant::policy`] to an application: reads the objects that a write refers to, keeps the
 //! exemptions, and reports what is not enforced.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Record, SuspendedRelease, WriteCheck};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
-use barbless_domain::grant::policy::{Exemptions, Need, Origin, Violation, needs_of, needs_of_change};
+use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{Directives, Ownership, Plan};
+use barbless_domain::release::Plan;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -27,14 +26,8 @@ pub(super) async fn admit(
     history: &[Record],
     suspended: Option<&SuspendedRelease>,
 ) -> Result<(), Failure> {
-    let authentic = || history.iter().filter(|it| it.is_authentic());
-    let identities = authentic().filter_map(Record::identity).chain(suspended.map(|it| it.identity.clone()));
-    let mut stored = Vec::from_iter(identities.filter_map(|it| it.exemptions));
-    if let Some(Record { package: (name, version), .. }) = authentic().next_back().filter(|_| stored.is_empty()) {
-        let manifests = Record::manifests_of(&Vec::from_iter(authentic().cloned()));
-        stored.push(Exemptions::of_legacy((name, version), manifests.iter().map(|it| (&it.target, &it.object))));
-    }
-    let is_installed = stored.iter().any(|it| it.package() == package);
+    let stored = barbless_cluster::stored_exemptions(package, history, suspended);
+    let is_installed = stored.is_some();
     let instance = &context.instance;
     let warning = instance.grants.policy().admit(package, instance.in_operator_namespace, is_installed)?;
     {
@@ -61,18 +54,7 @@ pub(super) async fn check_manifests(
     objects: &[(&ObjectRef, &Value)],
     existing: &[(&ObjectRef, &Value)],
 ) -> Result<(), Failure> {
-    let owned =
-        objects.iter().chain(existing).filter(|(_, object)| Directives::of(object).ownership == Ownership::Release);
-    let owned = BTreeSet::from_iter(owned.map(|(target, _)| *target));
-    let mut needs = BTreeMap::new();
-    for (target, object) in objects {
-        for need in needs_of(target, object) {
-            if !need.subject().is_some_and(|it| owned.contains(it)) {
-                needs.entry(need).or_insert(*target);
-            }
-        }
-    }
-    check(context, grant, needs, Origin::Manifests).await
+    check(context, grant, Review::of_manifests(objects, existing), Origin::Manifests).await
 }
 
 /// The cluster for the operations of a package's hooks.
@@ -94,23 +76,18 @@ impl WriteCheck for OperationCheck {
         before: Option<&'a Value>,
         after: &'a Value,
     ) -> BoxFuture<'a, Result<(), Failure>> {
-        let needs = needs_of_change(target, before, after).into_iter().map(|need| (need, target)).collect();
-        Box::pin(check(&self.context, &self.grant, needs, Origin::Hook(&self.version)))
+        let review = Review::of_change(target, before, after);
+        Box::pin(check(&self.context, &self.grant, review, Origin::Hook(&self.version)))
     }
 }
 
-/// `needs` has the first object with each need.
-async fn check(
-    context: &Context,
-    grant: &Grant,
-    needs: BTreeMap<Need, &ObjectRef>,
-    origin: Origin<'_>,
-) -> Result<(), Failure> {
+async fn check(context: &Context, grant: &Grant, review: Review<'_>, origin: Origin<'_>) -> Result<(), Failure> {
+    let needs = context.services.cluster.policy_needs(&context.instance.id, &review).await.map_err(cluster_failure)?;
     let policy = context.instance.grants.policy();
     let mut violations = Vec::new();
     for (need, source) in needs {
         let live = match need.subject() {
-            Some(subject) => live_object(context, subject, matches!(need, Need::Use(_))).await?,
+            Some(subject) => live_object(context, subject, !matches!(need, Need::Overwrite(_))).await?,
             None => None,
         };
         violations.extend(policy.violation((&context.instance.id, grant), &source.to_string(), &need, live.as_ref()));

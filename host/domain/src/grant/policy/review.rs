@@ -1,0 +1,125 @@
+//! Collects the needs of one write: a set of manifests, or the result of a hook's operation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::neighbours::{Answer, ObjectSet, Query, Search, Searcher};
+use super::references::References;
+use super::{Need, Rule, needs_of, needs_of_change};
+use crate::identity::{ApplicationId, ObjectRef};
+use crate::release::{Directives, HOOK_ANNOTATION, HookEvent, Ownership, ReleaseAction, ResourcePolicy};
+
+/// What a write needs, before the cluster is asked. Internal.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Review<'a> {
+    /// With the first object that has each need.
+    pub(super) needs: BTreeMap<Need, &'a ObjectRef>,
+    pub(super) searches: Vec<(Search, &'a ObjectRef)>,
+    pub(super) written: ObjectSet,
+}
+
+impl<'a> Review<'a> {
+    /// Objects that are applied together, beside those that the release already has. Unless they are shared, the apply
+    /// fails if one belongs to somebody else.
+    #[must_use]
+    pub fn of_manifests(objects: &[(&'a ObjectRef, &Value)], existing: &[(&ObjectRef, &Value)]) -> Self {
+        let all = objects.iter().map(|(target, object)| (*target, *object)).chain(existing.iter().copied());
+        let all = all.map(|(target, object)| (target, object, Directives::of(object)));
+        let owned = Vec::from_iter(all.filter(|(.., directives)| directives.ownership == Ownership::Release));
+        // An object that is never created would reserve its name for a later object of somebody else.
+        let created = || owned.iter().filter(|(.., it)| !it.resource_policies.contains(&ResourcePolicy::SkipCreate));
+        let for_hooks = ObjectSet::from_iter(created().map(|it| it.0));
+        let for_objects = ObjectSet::from_iter(created().filter(|it| is_deployed(it.1)).map(|it| it.0));
+
+        let mut review = Self::new(owned.iter().map(|it| it.0).collect());
+        for &(source, object) in objects {
+            let provided = if is_deployed(object) { &for_objects } else { &for_hooks };
+            let mut needs = needs_of(source, object);
+            needs.retain(|need| !need.subject().is_some_and(|it| provided.contains(it)));
+            let mut searches = References::of(source, object).searches;
+            searches.retain(|it| !matches!(it, Search::Named(target) if provided.contains(target)));
+            review.add(source, needs, searches);
+        }
+        review
+    }
+
+    /// The result of a hook's operation. See [`needs_of_change`].
+    #[must_use]
+    pub fn of_change(target: &'a ObjectRef, before: Option<&Value>, after: &Value) -> Self {
+        let old = before.map(|it| References::of(target, it).searches).unwrap_or_default();
+        let mut searches = References::of(target, after).searches;
+        searches.retain(|it| !old.contains(it));
+        let mut review = Self::new(ObjectSet::from_iter([target]));
+        review.add(target, needs_of_change(target, before, after), searches);
+        review
+    }
+
+    fn new(written: ObjectSet) -> Self {
+        Self { needs: BTreeMap::new(), searches: Vec::new(), written }
+    }
+
+    fn add(&mut self, source: &'a ObjectRef, needs: BTreeSet<Need>, searches: Vec<Search>) {
+        for need in needs {
+            let need = match need {
+                Need::Pod(level, setting) => Rule::Pod { workload: workload_name(source), level, setting }.into(),
+                other => other,
+            };
+            self.needs.entry(need).or_insert(source);
+        }
+        self.searches.extend(searches.into_iter().map(|it| (it, source)));
+    }
+
+    /// All needs, each with the first object that has it.
+    ///
+    /// # Errors
+    /// The queries that `answers` still lacks. Their answers may lead to more.
+    pub fn needs(
+        &self,
+        application: &ApplicationId,
+        answers: &BTreeMap<Query, Answer>,
+    ) -> Result<BTreeMap<Need, &'a ObjectRef>, BTreeSet<Query>> {
+        // A permission for Services or policies in another namespace is one for the Pods that are there.
+        let searches = Vec::from_iter(self.searches.iter().filter(|(search, source)| {
+            !matches!(search, Search::Selects(_)) || source.namespace == application.namespace()
+        }));
+        let borrowed = Vec::from_iter(searches.iter().map(|(search, source)| (search, *source)));
+        let mut searcher = Searcher::new(application, &self.written, answers, &borrowed);
+        let mut needs = self.needs.clone();
+        for (search, source) in searches {
+            for rule in searcher.run(search, source) {
+                needs.entry(rule.into()).or_insert(*source);
+            }
+        }
+        if searcher.missing.is_empty() { Ok(needs) } else { Err(searcher.missing) }
+    }
+}
+
+/// Whether an install or an upgrade creates it, unlike a test or a delete hook.
+fn is_deployed(object: &Value) -> bool {
+    use HookEvent::{PostInstall, PostUpgrade, PreInstall, PreUpgrade};
+    let deploy_on = Directives::of(object).deploy_on;
+    if !deploy_on.is_empty() {
+        return deploy_on.iter().any(|(action, _)| matches!(action, ReleaseAction::Install | ReleaseAction::Upgrade));
+    }
+    object["metadata"]["annotations"][HOOK_ANNOTATION].as_str().is_none_or(|events| {
+        let mut events = events.split(',').filter_map(|word| HookEvent::parse(&word.trim().to_ascii_lowercase()));
+        events.any(|it| matches!(it, PreInstall | PostInstall | PreUpgrade | PostUpgrade))
+    })
+}
+
+/// Names a workload in stored exemptions. Charts end the name of a Job with a revision, version or hash, which is left out.
+fn workload_name(ObjectRef { gvk, namespace, name }: &ObjectRef) -> String {
+    let mut name = name.as_str();
+    while let Some((stem, last)) = name.rsplit_once('-')
+        && gvk.kind == "Job"
+        && last.contains(|c: char| c.is_ascii_digit())
+    {
+        name = stem;
+    }
+    format!("{}/{namespace}/{name}", gvk.kind)
+}
+
+#[cfg(test)]
+mod tests;
