@@ -6,6 +6,8 @@ kind: Role
 {{ include "barbless.own" . }}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, create, update]}
+  # It owns the Lease barbless-scope, so that an uninstall removes that.
+  - {apiGroups: [""], resources: [serviceaccounts], resourceNames: [barbless], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
   - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [barbless-tls, barbless-record-key], verbs: [update]}
@@ -38,6 +40,8 @@ rules:
     resources: [packagerepositories/status, applicationpackages/status, applicationpackageversions/status]
     verbs: [update]
   {{- end }}
+  # To detect another operator for the same namespaces.
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless, barbless-scope], verbs: [list]}
   # Whether an Application is deleted together with its namespace.
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
   # Whether a pending PVC waits for its first consumer.

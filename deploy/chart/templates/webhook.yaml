@@ -22,7 +22,13 @@ webhooks:
       - name: not-the-operator
         expression: request.userInfo.username != '{{ include "barbless.user" . }}'
       - name: not-being-deleted
-        expression: request.operation == 'CREATE' || !has(oldObject.metadata.deletionTimestamp)
+        # The delete hooks of an Application with take-over get the values of the Helm release.
+        {{- $takeOver := "'packages.deckhouse.io/take-over'" }}
+        expression: >-
+          request.operation == 'CREATE' || !has(oldObject.metadata.deletionTimestamp)
+          || (has(object.metadata.annotations) && {{ $takeOver }} in object.metadata.annotations
+          && !(has(oldObject.metadata.annotations) && {{ $takeOver }} in oldObject.metadata.annotations
+          && oldObject.metadata.annotations[{{ $takeOver }}] == object.metadata.annotations[{{ $takeOver }}]))
   {{- if .Values.modules.enabled }}
   - name: moduleconfigs.barbless.dev
     admissionReviewVersions: [v1]

@@ -154,7 +154,14 @@ impl Cluster {
             fields["syncTime"] = seconds(jiff::Timestamp::now()).into();
             (fields["packages"], fields["packagesCount"]) = (packages.into(), packages.len().into());
         }
-        self.set_status(&reference(Kind::Repository, name), &fields).await
+        self.update_status(&reference(Kind::Repository, name), |status| {
+            // These say what a deletion waits for.
+            let kept = (status["phase"] == "Terminating")
+                .then(|| json!({"phase": status["phase"], "message": status["message"]}));
+            set_fields(status, &fields);
+            set_fields(status, &kept.unwrap_or_default());
+        })
+        .await
     }
 
     /// Carries out one write of a plan.
@@ -193,15 +200,7 @@ impl Cluster {
     /// Replaces fields of a status as wholes: a merge patch would keep what a schema or a map has lost. Conditions of other
     /// types stay.
     pub(crate) async fn set_status(&self, target: &ObjectRef, fields: &Value) -> Result<(), Error> {
-        self.update_status(target, |status| {
-            for (key, value) in fields.as_object().into_iter().flatten() {
-                status[key] = match key.as_str() {
-                    "conditions" => with_conditions(&status[key], value),
-                    _ => value.clone(),
-                };
-            }
-        })
-        .await
+        self.update_status(target, |status| set_fields(status, fields)).await
     }
 
     async fn update_status(&self, target: &ObjectRef, change: impl Fn(&mut Value)) -> Result<(), Error> {
@@ -221,6 +220,15 @@ impl Cluster {
             }
             tokio::time::sleep(CONFLICT_PAUSE).await;
         }
+    }
+}
+
+fn set_fields(status: &mut Value, fields: &Value) {
+    for (key, value) in fields.as_object().into_iter().flatten() {
+        status[key] = match key.as_str() {
+            "conditions" => with_conditions(&status[key], value),
+            _ => value.clone(),
+        };
     }
 }
 

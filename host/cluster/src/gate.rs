@@ -68,7 +68,8 @@ impl Cluster {
                 answer.await
             }
         });
-        Self::new(kube::Client::new(service, self.client().default_namespace()))
+        let client = kube::Client::new(service, self.client().default_namespace());
+        Self { record_key: self.record_key.clone(), ..Self::new(client) }
     }
 
     /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
@@ -93,7 +94,7 @@ impl Cluster {
             }
         });
         let client = kube::Client::new(service, self.client().default_namespace());
-        Self { host: Some(Arc::new(self.clone())), record_key: Arc::clone(&self.record_key), ..Self::new(client) }
+        Self { host: Some(Arc::new(self.clone())), record_key: self.record_key.clone(), ..Self::new(client) }
     }
 }
 

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::Cluster;
 use crate::error::Error;
 use crate::request::{Target, annotation, metadata};
+use crate::trust::v1;
 
 const MANAGER: &str = "barbless";
 /// Tells two processes of one name apart, such as a container and the one that it is restarted as.
@@ -151,6 +152,30 @@ impl Cluster {
         Ok(())
     }
 
+    /// Creates a Lease, or replaces it if the object names a `resourceVersion`. `None` if somebody else was first. Internal.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn put_lease(&self, mut object: Value) -> Result<Option<Value>, Error> {
+        let text = |field: &str| metadata(&object, field).unwrap_or_default();
+        let target = v1("coordination.k8s.io", "Lease", text("namespace"), text("name"));
+        let resource = self.resolve(&target.gvk).await?;
+        let at = Target { resource: &resource, object: &target };
+        let written = if metadata(&object, "resourceVersion").is_some() {
+            self.replace_in(&at, None, MANAGER, &object).await
+        } else {
+            if let Some(fields) = object["metadata"].as_object_mut() {
+                fields.retain(|_, it| !it.is_null() && *it != json!([]));
+            }
+            self.create_in(&at, MANAGER, &object).await
+        };
+        match written {
+            Err(error) if error.is_lost_race() || error.is_already_exists() => Ok(None),
+            written => written.map(Some),
+        }
+    }
+
     async fn write_lease(
         &self,
         claim: &Claim,
@@ -158,22 +183,13 @@ impl Cluster {
         annotations: &BTreeMap<String, String>,
         spec: &Value,
     ) -> Result<bool, Error> {
-        let target = claim.target();
-        let resource = self.resolve(&target.gvk).await?;
-        let at = Target { resource: &resource, object: &target };
-        let mut object = json!({
-            "apiVersion": target.gvk.api_version(), "kind": target.gvk.kind, "spec": spec,
-            "metadata": {"namespace": claim.namespace, "name": claim.name, "annotations": annotations},
+        let object = json!({
+            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": spec,
+            "metadata": {
+                "namespace": claim.namespace, "name": claim.name, "annotations": annotations,
+                "resourceVersion": over.object["metadata"]["resourceVersion"],
+            },
         });
-        let written = if over.found == Found::Nothing {
-            self.create_in(&at, MANAGER, &object).await
-        } else {
-            object["metadata"]["resourceVersion"] = over.object["metadata"]["resourceVersion"].clone();
-            self.replace_in(&at, None, MANAGER, &object).await
-        };
-        match written {
-            Err(error) if error.is_lost_race() || error.is_already_exists() => Ok(false),
-            written => written.map(|_| true),
-        }
+        Ok(self.put_lease(object).await?.is_some())
     }
 }

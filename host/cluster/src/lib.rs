@@ -83,7 +83,7 @@ pub struct Cluster {
     /// See [`Self::with_verified_hooks`].
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
     /// See [`Self::load_record_key`].
-    record_key: Arc<OnceLock<record::RecordKey>>,
+    record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
     write_check: Option<Arc<dyn WriteCheck>>,
 }
@@ -113,7 +113,7 @@ impl Cluster {
             host: None,
             application_uid: None,
             verified_hooks: None,
-            record_key: Arc::default(),
+            record_key: record::CurrentKey::default(),
             write_check: None,
             inner: Arc::new(Inner {
                 client: retry::with_retries(&client),

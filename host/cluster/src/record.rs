@@ -35,9 +35,9 @@ mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
-pub(crate) use signature::RecordKey;
 pub use signature::SIGN_RECORDS;
 use signature::Signature;
+pub(crate) use signature::{CurrentKey, RecordKey};
 pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
@@ -530,7 +530,7 @@ impl Cluster {
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let out_of_reach = self.out_of_reach(&new.plan.prune).await?;
         let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
-        record.signature = self.record_key.get().cloned().map_or(Signature::Unchecked, Signature::Valid);
+        record.signature = self.record_key.get().map_or(Signature::Unchecked, Signature::Valid);
         if let Some(identity) = identity {
             record.set_identity(identity);
         }

@@ -7,10 +7,12 @@ use std::collections::{BTreeSet, VecDeque};
 
 use serde_json::Value;
 
+use crate::approval::APPROVE_DELETION;
 use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
+use crate::request::{FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
 use crate::values::{SETTINGS, effective_settings, merge};
 
@@ -101,6 +103,27 @@ impl Review {
         }
         let same_settings = settings_of(new) == settings_of(old) && sources_of(new) == sources_of(old);
         (VersionId::of(new) == VersionId::of(old) && same_settings).then(Decision::default)
+    }
+
+    /// The field with which the request starts an adoption or changes what it will do, if any. Such a request needs access to
+    /// the records of the Helm release. Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_over_change(&self) -> Option<String> {
+        let (new, old) = (&self.new, self.old.as_ref().unwrap_or(&Value::Null));
+        let (after, before) = (&new["metadata"]["annotations"], &old["metadata"]["annotations"]);
+        let field = |key: &str| format!("metadata.annotations[{key}]");
+        let switches = [TAKE_OVER, TAKE_OVER_ALLOW_CHANGES];
+        if let Some(key) = switches.into_iter().find(|key| after[*key] == "true" && before[*key] != "true") {
+            return Some(field(key));
+        }
+        // After its first successful apply, the release is the Application's own.
+        if after[TAKE_OVER] != "true" || !old["status"]["currentVersion"].is_null() || Meta::of(old).deleting {
+            return None;
+        }
+        let decisions = [APPROVE_DELETION, FIELD_CONFLICTS, KEEP_SECRETS];
+        let changed = decisions.into_iter().find(|key| !after[*key].is_null() && after[*key] != before[*key]);
+        changed.map(field).or_else(|| (new["spec"] != old["spec"]).then(|| "spec".to_owned()))
     }
 
     /// Checks everything that can be checked.

@@ -52,6 +52,7 @@ pub struct Trust {
     as_approved: bool,
     /// Whether `as_requested` covers other namespaces, as it does for modules.
     across_namespaces: bool,
+    take_over: bool,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     extra_interfaces: BTreeSet<Interface>,
@@ -93,6 +94,13 @@ impl Trust {
         self.as_requested
     }
 
+    /// Whether users without access to the records of a Helm release may adopt it. Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn allows_take_over(&self) -> bool {
+        self.take_over
+    }
+
     /// The same without any HTTP destination.
     #[must_use]
     pub fn without_http(self) -> Self {
@@ -116,7 +124,7 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 10] = [
+        const KEYS: [&str; 11] = [
             "asRequested",
             "permissions",
             "interfaces",
@@ -126,6 +134,7 @@ impl Trust {
             "limits",
             "podSecurity",
             "externalIPs",
+            "takeOver",
             "enforcement",
         ];
         let mut reader = Reader::new(document);
@@ -209,6 +218,8 @@ struct Rule {
     pod_security: PodSecurity,
     #[serde(default, rename = "externalIPs")]
     external_ips: bool,
+    #[serde(default)]
+    take_over: bool,
     service_account: Option<String>,
     limits: Option<Value>,
 }
@@ -225,6 +236,7 @@ impl Rule {
             as_requested: self.as_requested,
             as_approved: self.as_approved,
             across_namespaces: self.as_requested && !self.modules.is_empty(),
+            take_over: self.take_over,
             permissions: self.permissions,
             interfaces: self.interfaces,
             extra_interfaces: self.extra_interfaces,

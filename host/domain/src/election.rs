@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+#[doc(hidden)]
+pub mod scope;
+
 /// The intervals of an election, all parts of the duration of the Lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {

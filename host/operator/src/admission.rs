@@ -37,6 +37,7 @@ use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 mod module_configs;
 mod request;
 mod sources;
+mod take_over;
 
 /// Where the API server calls.
 pub const PATH: &str = "/validate/v1alpha1/applications";
@@ -167,14 +168,21 @@ impl Webhook {
         let Shared { config, cluster, fleet, .. } = &*self.shared;
         let Metadata { namespace, name, .. } = &raw.new.metadata;
         let is_foreign = config.watch_namespace.as_ref().is_some_and(|ours| ours != namespace);
-        let triaged = raw.outline()?.triage();
-        if let Some(decision) = triaged.or_else(|| is_foreign.then(Decision::default)) {
+        let (downloads_end, deadline) = (Instant::now() + patience / 2, Instant::now() + patience);
+        let outline = raw.outline()?;
+        if is_foreign {
+            return Ok(outline.triage().unwrap_or_default());
+        }
+        let refusal = take_over::refusal(&self.shared, user, namespace, &outline).map(Ok).boxed();
+        if let Some(decision) =
+            by(deadline, "checking access to the release", refusal).await?.or_else(|| outline.triage())
+        {
             return Ok(decision);
         }
+        drop(outline);
         // A bad name is reported by the decision; the rest is checked all the same.
         let id = ApplicationId::new(namespace, name).or_else(|_| ApplicationId::new(namespace, "unnamed"));
         let id = id.map_err(|bad| Failure::new("BadName", bad.to_string()))?;
-        let (downloads_end, deadline) = (Instant::now() + patience / 2, Instant::now() + patience);
         let (review, held) = self.parse(raw, deadline).await?;
         // Different texts can be the same settings: none and `{}`.
         if let Some(decision) = review.triage() {

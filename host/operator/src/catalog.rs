@@ -237,13 +237,26 @@ impl Catalogue {
         let remote = self.remote_of(&id).await?;
         let address = remote.repository.access.clone()?.address();
         let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
-        let pin = published.and_then(|it| Some(Published::of(&it)?.pin(&address)?.to_owned()));
+        let published = published.as_ref().and_then(Published::of);
+        let pin = published.as_ref().and_then(|it| it.pin(&address)).map(str::to_owned);
         let origin = format!("{} {}", remote.repository.meta.uid, remote.serial);
         required.clone_from(&remote.repository.verification);
         let wanted = Wanted { id: id.clone(), origin, digest: pin.clone(), verification: required.clone() };
         let disk = disk.clone();
         let fetch = async move {
-            let ((source, signer), digest) = remote.download(&id, pin.as_deref(), disk.as_ref()).await?;
+            let downloaded = remote.download(&id, pin.as_deref(), disk.as_ref()).await;
+            let ((source, signer), digest) = downloaded.map_err(|failure| match (published, pin) {
+                (Some(version), Some(pin)) if failure.reason == registry::NOT_FOUND => {
+                    let message = format!("it is pinned to {pin}, which is no longer in the registry: {}", failure.message);
+                    let hint = format!(
+                        "push the original bundle again or use another version; if the tag was pushed again, run `kubectl \
+                         delete apv {}` to accept its new content",
+                        version.meta.name
+                    );
+                    Failure { message, ..failure }.hint(hint)
+                }
+                _ => failure,
+            })?;
             Ok(((confirmed(id, source).await?, signer), digest))
         };
         memory.get(wanted, Box::pin(fetch)).await

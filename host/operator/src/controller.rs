@@ -34,6 +34,7 @@ mod election;
 mod platform;
 mod probes;
 mod record_key;
+mod scope;
 mod shards;
 mod supervisor;
 mod surroundings;
@@ -62,6 +63,18 @@ fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
 }
 
 impl Operator {
+    /// Checks, without writing, that no other operator manages the same namespaces. [`Self::run`] checks that too, but only
+    /// after [`Self::start`] has applied CRDs and certificates. Internal.
+    ///
+    /// # Errors
+    /// `OperatorConflict`.
+    #[doc(hidden)]
+    pub async fn check_scope(client: kube::Client, config: &Config) -> Result<(), Report> {
+        // The probes are not served yet, so an API server that does not respond must not hold this up.
+        let cluster = Cluster::new(client);
+        tokio::time::timeout(scope::CHECK_TIMEOUT, Box::pin(scope::check(&cluster, config))).await.unwrap_or(Ok(()))
+    }
+
     /// Checks that it can work, and begins to watch.
     ///
     /// # Errors
@@ -154,7 +167,8 @@ impl Operator {
     /// up.
     ///
     /// # Errors
-    /// `LeaseLost`; nothing is written after that. `LeaseUnusable` if it can never be had.
+    /// `LeaseLost`; nothing is written after that. `LeaseUnusable` if it can never be had. `OperatorConflict` if another
+    /// operator manages some of its namespaces.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), Report> {
         Box::pin(self.work(shutdown)).await?;
         if let Some(https) = self.https.take() {
@@ -177,9 +191,13 @@ impl Operator {
         };
         let sharding =
             async { if shared.shard_count > 1 { Box::pin(shards::run(&shared, &stop)).await } else { Ok(()) } };
+        let working = async {
+            stop.run_until_cancelled(Box::pin(scope::claim(&shared.cluster, &shared.config))).await.transpose()?;
+            futures::future::try_join(Box::pin(lead(&shared, &stop)), sharding).await
+        };
         // Unless all have finished, writes may be on their way: the Leases run out by themselves then.
         tokio::select! {
-            outcome = futures::future::try_join(Box::pin(lead(&shared, &stop)), sharding) => outcome.map(drop),
+            outcome = Box::pin(working) => outcome.map(drop),
             _ = self.tasks.join_next() => Err(broken()),
             () = out_of_time => Ok(()),
         }
@@ -204,6 +222,7 @@ async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) -> Result<(), Repo
     tokio::select! {
         lost = election.keep() => return Err(lost),
         _ = catalogue => return Err(broken()),
+        () = Box::pin(record_key::sign_after_replacement(shared)) => return Err(broken()),
         () = applications::lead(shared, stop) => {}
     }
     shared.fence.close();
@@ -211,14 +230,16 @@ async fn lead(shared: &Arc<Shared>, stop: &CancellationToken) -> Result<(), Repo
     Ok(())
 }
 
-/// Follows the approvals and repositories that applications depend on, from when this process can have any. Never ends.
+/// Follows the approvals, repositories and record key that applications depend on, from when this process can have any.
+/// Never ends.
 async fn follow_sources(shared: Arc<Shared>) {
     let leading = &shared.fleet.leading;
     if shared.shard_count == 1 {
         leading.cancelled().await;
     }
     let repositories = leading.run_until_cancelled(Box::pin(crate::catalog::controller::run(&shared.catalogue, None)));
-    tokio::join!(repositories, approvals::follow(Arc::clone(&shared)));
+    let key = Box::pin(shared.cluster.follow_record_key(&shared.config.namespace));
+    tokio::join!(repositories, key, approvals::follow(Arc::clone(&shared)));
 }
 
 impl Drop for Operator {

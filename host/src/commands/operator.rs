@@ -20,10 +20,14 @@ pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
     let cache = config.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
     let sandbox = setup::sandbox_sharing(cache, resources)?.with_overrides(args.limits.overrides());
     let mut interrupted = std::pin::pin!(barbless_engine::process::interrupted());
+    let starting = async {
+        Operator::check_scope(client.clone(), &config).await?;
+        Box::pin(Operator::start_sharded(client, sandbox, config, args.shards)).await
+    };
     let operator = tokio::select! {
         biased;
         () = &mut interrupted => return Ok(Exit::Ok),
-        operator = Box::pin(Operator::start_sharded(client, sandbox, config, args.shards)) => operator?,
+        operator = Box::pin(starting) => operator?,
     };
     Box::pin(operator.run(interrupted)).await.map(|()| Exit::Ok)
 }

@@ -121,3 +121,77 @@ async fn the_package_judges_its_settings_before_it_is_installed() {
     }
     unguard(&stage).await;
 }
+
+/// Repeats a dry run by a user until the answer has this text.
+async fn user_gets(stage: &Stage, user: &str, name: &str, object: &Value, expected: &str) {
+    let (method, kind) =
+        if name.is_empty() { ("POST", "application/json") } else { ("PATCH", "application/merge-patch+json") };
+    eventually(&format!("{user} to get {expected} for {object}"), async || {
+        let request =
+            axum::http::Request::builder().method(method).uri(applications(stage, &format!("{name}?dryRun=All")));
+        let request = request.header("content-type", kind).header("impersonate-user", user);
+        let answer = stage.api.client().request::<Value>(request.body(object.to_string().into_bytes()).unwrap()).await;
+        let answer = answer.map_or_else(|error| error.to_string(), |_| "admitted".to_owned());
+        if answer.contains(expected) { Ok(()) } else { Err(answer) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_adoption_needs_access_to_the_records_or_a_grant() {
+    use barbless_domain::approval::APPROVE_DELETION;
+    use barbless_domain::request::{FIELD_CONFLICTS, KEEP_SECRETS, RETRY, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+    const RBAC: &str = "rbac.authorization.k8s.io";
+    const REFUSED: &str = "TakeOverForbidden";
+
+    let config = barbless_devcluster::Config { rbac: true, ..Default::default() };
+    let stage = Stage::on(crate::target::Target::start(config).await).await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.publish(&plain("stuck", "1.0.0", "").with("templates/fail.yaml", "{{ fail \"never applied\" }}"));
+    for (user, secrets) in [("tenant", json!(["own"])), ("owner", json!([]))] {
+        let role = json!({"metadata": {"name": user}, "rules": [
+            {"apiGroups": ["deckhouse.io"], "resources": ["applications"], "verbs": ["create", "patch"]},
+            {"apiGroups": [""], "resources": ["secrets"], "resourceNames": secrets, "verbs": ["get"]},
+        ]});
+        let binding = json!({
+            "metadata": {"name": user}, "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": user},
+            "subjects": [{"apiGroup": RBAC, "kind": "User", "name": user}],
+        });
+        stage.send("POST", &format!("apis/{RBAC}/v1"), "roles", &role).await.unwrap();
+        stage.send("POST", &format!("apis/{RBAC}/v1"), "rolebindings", &binding).await.unwrap();
+    }
+    let application = |name: &str, package: &str| {
+        json!({
+            "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "spec": spec(package, &json!({})),
+            "metadata": {"name": name, "annotations": {TAKE_OVER: "true"}},
+        })
+    };
+    for (name, package) in [("done", "shop"), ("pending", "stuck")] {
+        send(&stage, "POST", &applications(&stage, ""), &application(name, package)).await.unwrap();
+    }
+    stage.install("plain", "shop", json!({})).await;
+    let _operator = guard(&stage).await;
+    stage.ready("done").await;
+
+    let note = |key: &str, value: Value| json!({"metadata": {"annotations": {key: value}}});
+    let settings = json!({"spec": {"settings": {"word": "x"}}});
+    for (name, change, expected) in [
+        ("", application("new", "shop"), REFUSED),
+        ("/plain", note(TAKE_OVER, json!("true")), REFUSED),
+        ("/pending", note(TAKE_OVER_ALLOW_CHANGES, json!("true")), REFUSED),
+        ("/pending", note(APPROVE_DELETION, json!("1")), REFUSED),
+        ("/pending", note(FIELD_CONFLICTS, json!("take")), REFUSED),
+        ("/pending", note(KEEP_SECRETS, json!("true")), REFUSED),
+        ("/pending", settings.clone(), REFUSED),
+        ("/pending", note(RETRY, json!("1")), "admitted"),
+        ("/pending", note(TAKE_OVER, Value::Null), "admitted"),
+        ("/done", settings, "admitted"),
+    ] {
+        user_gets(&stage, "tenant", name, &change, expected).await;
+        user_gets(&stage, "owner", name, &change, "admitted").await;
+    }
+    stage.configure(&json!({}), &json!([{"packages": ["shop"], "takeOver": true}]));
+    user_gets(&stage, "tenant", "", &application("new", "shop"), "admitted").await;
+    user_gets(&stage, "tenant", "", &application("new", "stuck"), REFUSED).await;
+    unguard(&stage).await;
+}

@@ -106,10 +106,12 @@ fn a_new_installation_enforces_and_one_from_before_the_policy_does_not() {
 fn the_schema_accepts_a_grant_for_requests() {
     let grant = json!({
         "packages": ["*"], "extraInterfaces": ["http"], "httpHosts": ["api.example.com"], "httpNetworks": ["10.0.0.0/8"],
+        "takeOver": true,
     });
     let objects = rendered(json!({"config": {"grants": [grant]}})).unwrap();
     let text = own(&objects, "ConfigMap")["data"]["config.yaml"].as_str().unwrap();
-    assert_eq!(Configuration::parse("config.yaml", text).unwrap().trust("local", "a", "b").http().hosts.len(), 1);
+    let trust = Configuration::parse("config.yaml", text).unwrap().trust("local", "a", "b");
+    assert_eq!((trust.http().hosts.len(), trust.allows_take_over()), (1, true));
 }
 
 #[test]
@@ -272,7 +274,22 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     if !stage.api.is_real() {
         a_repository_is_scanned(&admin).await;
     }
-    stage.delete("a").await;
+    // An Application that is being deleted bypasses the webhook, except with a new take-over.
+    let (path, hold) = (format!("{applications}/a"), "example.com/hold");
+    ask(&admin, "PATCH", &path, json!({"metadata": {"finalizers": [barbless_cluster::FINALIZER, hold]}}))
+        .await
+        .unwrap();
+    stage.cluster.delete_application(&stage.id("a")).await.unwrap();
+    eventually("the uninstall", async || {
+        let live = ask(&admin, "GET", &path, Value::Null).await?;
+        if live["metadata"]["finalizers"] == json!([hold]) { Ok(()) } else { Err(live.to_string()) }
+    })
+    .await;
+    let binding = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/rolebindings/workloads");
+    ask(&admin, "DELETE", &binding, Value::Null).await.unwrap();
+    let take_over = json!({"metadata": {"annotations": {barbless_domain::request::TAKE_OVER: "true"}}});
+    refused(&user, "PATCH", &format!("{path}?dryRun=All"), take_over, "TakeOverForbidden").await;
+    ask(&user, "PATCH", &path, json!({"metadata": {"finalizers": null}})).await.unwrap();
     assert_eq!(stage.config_map("d8a-a-orphan").await, Value::Null);
     operator.stop().await;
     assert_eq!(*forbidden.lock().unwrap(), BTreeSet::new());

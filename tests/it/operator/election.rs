@@ -115,3 +115,89 @@ async fn a_delete_hook_that_a_hand_over_interrupts_runs_once() {
     stage.until("web", "gone", Value::is_null).await;
     assert_eq!(stage.marks("web").await[2..], [1, 1]);
 }
+
+/// A new namespace for an operator: the flag, and the name.
+async fn elsewhere(stage: &Stage, suffix: &str) -> (String, String) {
+    let namespace = format!("{}-{suffix}", stage.api.namespace());
+    stage.cluster.ensure_namespace(&namespace).await.unwrap();
+    (format!("--namespace={namespace}"), namespace)
+}
+
+async fn set_word(stage: &Stage, word: &str) {
+    stage.change("web", json!({"settings": {"word": word}})).await;
+    stage.shows("web", "word", json!(word)).await;
+    stage.ready("web").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_operator_is_refused_until_the_first_is_removed() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    let first = stage.operator(&["--identity=first"]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    let (own, (flag, trial)) = (stage.api.namespace(), elsewhere(&stage, "trial").await);
+    let _serving = stage.serve(stage.api.router()).await;
+    let ended = tokio::time::timeout(PATIENCE, stage.program().args(stage.arguments(&[&flag])).output()).await;
+    let (ended, expected) = (ended.unwrap().unwrap(), format!("the operator in namespace '{own}' (leader first)"));
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.code() == Some(1) && said.contains("OperatorConflict") && said.contains(&expected), "{said}");
+
+    // An operator that is down still owns its namespaces.
+    first.stop().await;
+    let refusal = stage.operator(&[&flag]).await.ended().await.unwrap_err();
+    assert!(refusal.message.contains("not running"), "{refusal}");
+    assert!(refusal.hint.unwrap().contains(&format!("kubectl delete lease barbless-scope -n {own}")));
+    let secrets = stage.cluster.list(&Gvk::parse("v1", "Secret").unwrap(), Some(&trial), "").await;
+    assert_eq!(secrets.unwrap(), [] as [Value; 0], "it has made no key");
+    let first = stage.operator(&[]).await;
+    set_word(&stage, "restarted").await;
+
+    // The refused operator has left no claim, and one for another namespace runs beside the first.
+    let (third, other) = elsewhere(&stage, "other").await;
+    let disjoint = stage.operator(&[&third, &format!("--watch-namespace={other}")]).await;
+    disjoint.leads().await;
+    disjoint.stop().await;
+    let widened = stage.operator(&[&third]).await.ended().await.unwrap_err();
+    assert!(widened.message.contains(&format!("operator in namespace '{own}'")), "{widened}");
+
+    first.stop().await;
+    stage.send("DELETE", "apis/coordination.k8s.io/v1", "leases/barbless-scope", &json!({})).await.unwrap();
+    let moved = stage.operator(&[&flag]).await;
+    set_word(&stage, "moved").await;
+    let refusal = stage.operator(&[]).await.ended().await.unwrap_err();
+    assert!(refusal.message.contains(&format!("operator in namespace '{trial}'")), "{refusal}");
+    moved.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_claim_cannot_prevent_a_restart_and_an_uninstall_ends_the_claim() {
+    let stage = Stage::new().await;
+    stage.send("POST", "api/v1", "serviceaccounts", &json!({"metadata": {"name": "barbless"}})).await.unwrap();
+    let first = stage.operator(&[]).await;
+    first.leads().await;
+    first.stop().await;
+
+    let (flag, tenant) = elsewhere(&stage, "tenant").await;
+    let claim = stage.object("coordination.k8s.io/v1", "Lease", "barbless-scope").await;
+    let copy = json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": "barbless-scope", "annotations": claim["metadata"]["annotations"]},
+    });
+    stage.cluster.apply_object("tenant", &tenant, &copy).await.unwrap();
+    let restarted = stage.operator(&[]).await;
+    restarted.leads().await;
+    restarted.stop().await;
+    let path = format!("/apis/coordination.k8s.io/v1/namespaces/{tenant}/leases/barbless-scope");
+    stage.request("DELETE", &path, &json!({})).await.unwrap();
+
+    stage.send("DELETE", "api/v1", "serviceaccounts/barbless", &json!({})).await.unwrap();
+    eventually("the end of the claim", async || {
+        let claim = stage.object("coordination.k8s.io/v1", "Lease", "barbless-scope").await;
+        claim.is_null().then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    let moved = stage.operator(&[&flag]).await;
+    moved.leads().await;
+    moved.stop().await;
+}

@@ -270,3 +270,50 @@ async fn folders_are_published_and_a_broken_package_stays_a_draft() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_tag_and_a_pruned_repository_have_remedies_that_work() {
+    let Some(registry) = Registry::start().await else { return };
+    let stage = Stage::new().await;
+    let (name, all) = (&format!("r-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let (version, path) = (format!("{name}-{name}-v1.0.0"), format!("{all}/{name}"));
+    registry.push(&shop(name, "1.0.0", "first"), "").await;
+    let _scanner = scanner(&stage).await;
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
+    stage.request("POST", &all, &repository).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
+    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    stage.ready("a").await;
+    let is_held =
+        |it: &Value| it["metadata"]["finalizers"][0] == VERSION_FINALIZER && it["status"]["bundle"].is_object();
+    let pinned = until(&stage, Kind::Version, &version, is_held).await["status"]["bundle"]["digest"].clone();
+    operator.stop().await;
+
+    registry.push(&shop(name, "1.0.0", "second"), "--force").await;
+    let revision = pinned.as_str().unwrap().replace(':', "/");
+    let manifests = format!("storage/docker/registry/v2/repositories/packages/{name}/_manifests");
+    std::fs::remove_dir_all(registry.path(&format!("{manifests}/revisions/{revision}"))).unwrap();
+    let operator = stage.operator(&[]).await;
+    let remedy = format!("kubectl delete apv {version}");
+    stage.until("a", "without its package", |it| it["status"]["summary"].to_string().contains(&remedy)).await;
+    stage.request("DELETE", &format!("/apis/{API}/applicationpackageversions/{version}"), &json!({})).await.unwrap();
+    let is_new = |it: &Value| is_held(it) && it["status"]["bundle"]["digest"] != pinned;
+    assert!(until(&stage, Kind::Version, &version, is_new).await["metadata"]["deletionTimestamp"].is_null());
+    stage.shows("a", "word", json!("second")).await;
+
+    until(&stage, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER).await;
+    stage.request("DELETE", &path, &json!({})).await.unwrap();
+    let waiting = until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Terminating").await;
+    assert!(waiting["status"]["message"].to_string().contains(&format!("{}/a", stage.api.namespace())), "{waiting}");
+    stage.request("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await.unwrap();
+    stage.request("POST", &all, &repository).await.unwrap();
+    until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Active").await;
+    until(&stage, Kind::Version, &version, is_new).await;
+    stage.ready("a").await;
+
+    stage.delete("a").await;
+    operator.stop().await;
+    stage.request("DELETE", &path, &json!({})).await.unwrap();
+    until(&stage, Kind::Repository, name, Value::is_null).await;
+}

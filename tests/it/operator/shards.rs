@@ -106,3 +106,39 @@ async fn every_shard_learns_what_the_modules_provide() {
     site.configure("db", json!({"enabled": false})).await;
     eventually("the suspensions", async || all_show(stage, &namespaces, &Value::Null).await).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_replicas_use_the_key_that_one_of_them_creates() {
+    use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", ""));
+    let namespaces = install_in_each_shard(&stage, 2).await;
+    let all_are_signed = async || {
+        eventually("the end of the request to sign", async || {
+            let key = stage.object("v1", "Secret", RECORD_KEY_SECRET).await;
+            let is_done = key.is_object() && key["metadata"]["annotations"][barbless_cluster::SIGN_RECORDS].is_null();
+            is_done.then_some(()).ok_or_else(String::new)
+        })
+        .await;
+    };
+    let leader = stage.operator(&["--shards=2"]).await;
+    eventually("the installations", async || all_show(&stage, &namespaces, &json!("hello")).await).await;
+    all_are_signed().await;
+
+    stage.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+    let restarted = stage.operator(&["--shards=2"]).await;
+    one_shard_each(&[&leader, &restarted]).await;
+    all_are_signed().await;
+    let change = async |word: &str| {
+        for namespace in &namespaces {
+            let id = ApplicationId::new(namespace, "web").unwrap();
+            stage.cluster.patch_application(&id, &json!({"settings": {"word": word}})).await.unwrap();
+        }
+        eventually(word, async || all_show(&stage, &namespaces, &json!(word)).await).await;
+    };
+    change("new key").await;
+    // What the old replica has written since is valid for the new one.
+    leader.stop().await;
+    change("alone").await;
+}

@@ -2,6 +2,7 @@
 
 use barbless_cluster::SIGN_RECORDS;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+use barbless_domain::request::KEEP_SECRETS;
 use serde_json::{Value, json};
 
 use super::policy::{configure, shop, workload};
@@ -101,4 +102,46 @@ async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges() {
     stage.change("web", json!({"packageVersion": "2.0.0"})).await;
     stage.shows("web", "version", json!("2.0.0")).await;
     stage.ready("web").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_into_another_namespace_names_the_cause_and_a_remedy_that_keeps_the_password() {
+    let stage = Stage::new().await;
+    let secret =
+        "{apiVersion: v1, kind: Secret, metadata: {name: login}, data: {password: '{{ randAlpha 16 | b64enc }}'}}";
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", secret));
+    let operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    operator.stop().await;
+
+    let (origin, copy) = (stage.api.namespace(), format!("{}-copy", stage.api.namespace()));
+    stage.cluster.ensure_namespace(&copy).await.unwrap();
+    let (record, core) = ("secrets/sh.helm.release.v1.web.v1", format!("/api/v1/namespaces/{copy}"));
+    for path in [record, "secrets/login", "configmaps/web-config"] {
+        let mut object = stage.send("GET", "api/v1", path, &Value::Null).await.unwrap();
+        let metadata = object["metadata"].as_object_mut().unwrap();
+        metadata.retain(|key, _| ["name", "labels", "annotations", "managedFields"].contains(&key.as_str()));
+        stage.request("POST", &format!("{core}/{}", path.split_once('/').unwrap().0), &object).await.unwrap();
+        stage.request("PUT", &format!("{core}/{path}"), &object).await.unwrap();
+    }
+    let id = barbless_domain::identity::ApplicationId::new(&copy, "web").unwrap();
+    stage.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
+    let _operator = stage.operator(&[&format!("--watch-namespace={copy}")]).await;
+    let summary_has = async |texts: &[&str]| {
+        eventually(&format!("{texts:?}"), async || {
+            let status = json!(stage.cluster.application(&id).await.unwrap().unwrap().application.status);
+            let summary = status["summary"].to_string();
+            if texts.iter().all(|text| summary.contains(text)) { Ok(()) } else { Err(summary) }
+        })
+        .await;
+    };
+    let remedy = format!("kubectl delete secret -n {copy} -l owner=helm,name=web");
+    summary_has(&["ReleaseOfOtherNamespace", &format!("from namespace '{origin}'"), &remedy, KEEP_SECRETS]).await;
+
+    stage.request("DELETE", &format!("{core}/{record}"), &json!({})).await.unwrap();
+    stage.cluster.annotate_application(&id, KEEP_SECRETS, Some("true")).await.unwrap();
+    summary_has(&[r#""state":"Ready""#]).await;
+    let restored = stage.request("GET", &format!("{core}/secrets/login"), &Value::Null).await.unwrap();
+    assert_eq!(restored["data"], stage.object("v1", "Secret", "login").await["data"]);
 }

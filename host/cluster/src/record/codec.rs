@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io::{Read, Write};
 
 use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::identity::{ApplicationId, ObjectRef, dns_label};
 use barbless_domain::release::history::Owner;
 use barbless_domain::release::{
     DeletePolicy, HelmHook, HookEvent, MAINTENANCE_LABEL, OBJECTS_MAX, ReleaseObject, ReleaseStatus, digest,
@@ -200,6 +200,14 @@ fn unpack(holder: &Value) -> Result<Map<String, Value>, String> {
         unpacked = packed;
     }
     serde_json::from_slice(&unpacked).map_err(|error| format!("the payload is not a release: {error}"))
+}
+
+/// The namespace that a record was written for, if it is a record of this application's name in another namespace.
+pub(super) fn copied_from(application: &ApplicationId, holder: &Value) -> Option<String> {
+    let document = unpack(holder).ok()?;
+    let (name, namespace) = (Fields(&document).text("/name"), Fields(&document).text("/namespace"));
+    let is_other = namespace != application.namespace() && dns_label("namespace", &namespace).is_ok();
+    (name == application.name() && is_other).then_some(namespace)
 }
 
 /// The record in a Secret or ConfigMap.

@@ -9,16 +9,19 @@ use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use sha2::Sha256;
+use tokio::sync::watch;
 
 use super::{Record, RecordError, chart_files, store};
-use crate::Cluster;
 use crate::error::Error;
 use crate::request::{Target, annotation};
 use crate::trust::v1;
+use crate::{Cluster, WatchEvent, WatchSpec};
 
 /// On the key's Secret: the applications whose records the next leader signs as they are.
 pub const SIGN_RECORDS: &str = "packages.deckhouse.io/sign-records";
@@ -46,6 +49,21 @@ impl RecordKey {
 
     pub(super) fn verifies(&self, application: &ApplicationId, content: &Value, signature: &str) -> bool {
         hex::decode(signature).is_ok_and(|tag| self.mac(application, content).verify_slice(&tag).is_ok())
+    }
+}
+
+/// The key that the connections of a process share.
+#[derive(Clone, Default)]
+pub(crate) struct CurrentKey(watch::Sender<Option<RecordKey>>);
+
+impl CurrentKey {
+    pub(crate) fn get(&self) -> Option<RecordKey> {
+        self.0.borrow().clone()
+    }
+
+    /// Subscribers are notified of a replacement, but not of the first key.
+    fn set(&self, key: &RecordKey) {
+        self.0.send_if_modified(|current| current.replace(key.clone()).is_some_and(|old| old != *key));
     }
 }
 
@@ -125,6 +143,10 @@ fn key_secret(namespace: &str) -> ObjectRef {
     v1("", "Secret", namespace, RECORD_KEY_SECRET)
 }
 
+fn key_in(secret: &Value) -> Option<RecordKey> {
+    STANDARD.decode(secret["data"]["key"].as_str()?).ok()?.try_into().ok().map(RecordKey)
+}
+
 impl Cluster {
     /// Reads the key in the operator's namespace, or stores `fresh` as the key. From then on this connection and its clones sign
     /// and verify records. Returns the entries of [`SIGN_RECORDS`]; for a new key that is `*`.
@@ -145,12 +167,40 @@ impl Cluster {
                 self.create_in(&Target { resource: &resource, object: &target }, store::MANAGER, &secret).await?
             }
         };
-        let key = secret["data"]["key"].as_str().and_then(|it| STANDARD.decode(it).ok()?.try_into().ok());
         let why = "data.key must have 32 bytes; restore the Secret, or delete it to get a new key".to_owned();
-        let key = key.ok_or_else(|| Error::Malformed { object: target.to_string(), why })?;
-        self.record_key.get_or_init(|| RecordKey(key));
+        let key = key_in(&secret).ok_or_else(|| Error::Malformed { object: target.to_string(), why })?;
+        self.record_key.set(&key);
         let entries = annotation(&secret, SIGN_RECORDS).unwrap_or_default().split(',').map(str::trim);
         Ok(entries.filter(|it| !it.is_empty()).map(str::to_owned).collect())
+    }
+
+    /// Uses each new key that the Secret gets. A Secret that is deleted or damaged leaves the key as it is. Never ends.
+    /// Internal.
+    #[doc(hidden)]
+    pub async fn follow_record_key(&self, namespace: &str) {
+        let ObjectRef { gvk, namespace, name } = key_secret(namespace);
+        let mut events = self.watch(WatchSpec { names: vec![name], ..WatchSpec::all(gvk, Some(namespace)) }).boxed();
+        while let Some(event) = events.next().await {
+            let key = match event {
+                WatchEvent::Synced(secrets) => secrets.first().and_then(|it| key_in(it)),
+                WatchEvent::Applied(secret) => key_in(&secret),
+                WatchEvent::Deleted(_) | WatchEvent::Failed { .. } => None,
+            };
+            if let Some(key) = key {
+                self.record_key.set(&key);
+            }
+        }
+    }
+
+    /// Yields when the key in use has been replaced by another. Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn record_key_replacements(&self) -> BoxStream<'static, ()> {
+        let next = |mut key: watch::Receiver<Option<RecordKey>>| async move {
+            key.changed().await.ok()?;
+            Some(((), key))
+        };
+        futures::stream::unfold(self.record_key.0.subscribe(), next).boxed()
     }
 
     /// Replaces the entries of [`SIGN_RECORDS`].
@@ -181,6 +231,6 @@ impl Cluster {
             record.signature = Signature::Valid(key.clone());
             self.store(&mut record, store::Hold::Keep, Timestamp::now()).await?;
         }
-        Ok(self.sign_suspended_release(application, key).await?)
+        Ok(self.sign_suspended_release(application, &key).await?)
     }
 }

@@ -8,15 +8,16 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::history::{Owner, Refusal, Revision};
+use barbless_domain::request::KEEP_SECRETS;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::codec::{self, HEARTBEAT_ANNOTATION, OWNER_ANNOTATION, SECRET_TYPE};
-use super::{Record, RecordError};
+use super::{Record, RecordError, Signature};
 use crate::Cluster;
-use crate::error::Error;
+use crate::error::{ApiError, Error};
 use crate::limits::RECORDS_READ;
 use crate::request::{Target, annotation, label, metadata};
 
@@ -35,6 +36,8 @@ pub(super) struct Stored {
     status: ReleaseStatus,
     /// What it says, if it can be read.
     pub(super) record: Option<Record>,
+    /// The namespace that it was written for, if that is why it cannot be read.
+    copied_from: Option<String>,
     /// What holds it, if that is not ours.
     pub(super) holder: Option<Value>,
 }
@@ -62,7 +65,8 @@ impl Stored {
         let status = label(&holder, "status").and_then(|word| serde_json::from_value(word.into()).ok());
         let ours = label(&holder, INSTANCE_LABEL).is_some();
         let status = status.unwrap_or(ReleaseStatus::Unknown);
-        Some(Self { revision, ours, status, record, holder: (!ours).then_some(holder) })
+        let copied_from = (read && record.is_none()).then(|| codec::copied_from(application, &holder)).flatten();
+        Some(Self { revision, ours, status, record, copied_from, holder: (!ours).then_some(holder) })
     }
 
     /// What the decisions about a history need to know.
@@ -76,6 +80,26 @@ impl Stored {
             None => Revision { number: self.revision, status: self.status, owner: None, begun: None },
         }
     }
+}
+
+/// Refuses a history that was copied from another namespace. Its records cannot be used, and they hold the revision numbers.
+pub(super) fn check_not_copied(application: &ApplicationId, stored: &[Stored]) -> Result<(), Error> {
+    let copied_from = stored.iter().find_map(|it| it.copied_from.as_ref());
+    let Some(origin) = copied_from.filter(|_| stored.iter().all(|it| it.record.is_none())) else { return Ok(()) };
+    Err(Error::Api(Box::new(ApiError {
+        action: "use",
+        object: format!("the release records of {application}"),
+        code: 409,
+        reason: "ReleaseOfOtherNamespace".to_owned(),
+        message: format!(
+            "they were copied from namespace '{origin}'. Restore the backup there, or run `kubectl delete secret -n {} -l {}` \
+             and annotate the Application with {KEEP_SECRETS}=true",
+            application.namespace(),
+            anybodys(application),
+        ),
+        causes: Vec::new(),
+        in_doubt: false,
+    })))
 }
 
 /// Whether a record is that of the module with the name of this application, or the other way round: neither ours, nor
@@ -166,7 +190,7 @@ impl Cluster {
         application: &ApplicationId,
         mut holders: Vec<Value>,
     ) -> Result<Vec<Stored>, Error> {
-        let (id, key) = (application.clone(), self.record_key.get().cloned());
+        let (id, key) = (application.clone(), self.record_key.get());
         let decode = move || {
             holders.sort_by_key(|holder| std::cmp::Reverse(revision_of(holder)));
             let numbered = holders.into_iter().enumerate();
@@ -233,6 +257,10 @@ impl Cluster {
 
     /// Writes what changed of a record. One of ours that is gone is created again.
     pub(super) async fn store(&self, record: &mut Record, hold: Hold, now: Timestamp) -> Result<(), RecordError> {
+        // The key may have been replaced since the record was read.
+        if let (Signature::Valid(key), Some(current)) = (&mut record.signature, self.record_key.get()) {
+            *key = current;
+        }
         let payload = record.packed()?;
         let target = secret_ref(&record.application, record.revision);
         let resource = self.resolve(&target.gvk).await?;

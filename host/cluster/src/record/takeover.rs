@@ -84,12 +84,14 @@ impl Cluster {
     /// The release that Helm has under the name of an application, if it has one that is not ours already.
     ///
     /// # Errors
-    /// If the API server refuses or does not answer.
+    /// If the API server refuses or does not answer. With the reason `ReleaseOfOtherNamespace` if the records of this name
+    /// were copied from another namespace.
     pub async fn helm_release(&self, application: &ApplicationId) -> Result<Option<HelmRelease>, Error> {
         let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
         if stored.is_empty() {
             stored = self.stored_in_config_maps(application).await?;
         }
+        store::check_not_copied(application, &stored)?;
         let mut records: Vec<Record> = stored.into_iter().filter(|it| !it.ours).filter_map(|it| it.record).collect();
         for record in &mut records {
             self.place(record).await?;

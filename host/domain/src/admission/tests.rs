@@ -127,3 +127,39 @@ fn a_cycle_is_one_only_without_a_way_out() {
         assert_eq!(cycle("shop", &own, &facts).unwrap_or_default().join(" "), expected, "{neighbours:?}");
     }
 }
+
+#[test]
+fn a_request_that_starts_or_changes_an_adoption_needs_access_to_the_release() {
+    let with = |annotations: Value| json!({"metadata": {"annotations": annotations}});
+    let and = |base: &Value, more: Value| {
+        let mut all = base.clone();
+        crate::values::merge(&mut all, &more);
+        all
+    };
+    let (none, pending) = (json!({}), with(json!({TAKE_OVER: "true"})));
+    let adopted = and(&pending, json!({"status": {"currentVersion": {"version": "1.0.0"}}}));
+    let deleted = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}});
+    let upgrade = json!({"spec": {"packageVersion": "2.0.0"}});
+    let allow = with(json!({TAKE_OVER_ALLOW_CHANGES: "true"}));
+    for (old, new, expected) in [
+        (&none, pending.clone(), Some(TAKE_OVER)),
+        (&with(json!({TAKE_OVER: "false"})), pending.clone(), Some(TAKE_OVER)),
+        (&deleted, and(&deleted, pending.clone()), Some(TAKE_OVER)),
+        (&none, allow.clone(), Some(TAKE_OVER_ALLOW_CHANGES)),
+        (&adopted, and(&adopted, allow.clone()), Some(TAKE_OVER_ALLOW_CHANGES)),
+        (&pending, and(&pending, upgrade.clone()), Some("spec")),
+        (&pending, and(&pending, with(json!({APPROVE_DELETION: "1"}))), Some(APPROVE_DELETION)),
+        (&pending, and(&pending, with(json!({FIELD_CONFLICTS: "take"}))), Some(FIELD_CONFLICTS)),
+        (&pending, and(&pending, with(json!({crate::request::RETRY: "1"}))), None),
+        (&and(&pending, allow), pending.clone(), None),
+        (&pending, upgrade.clone(), None),
+        (&adopted, and(&adopted, upgrade), None),
+        (&none, with(json!({TAKE_OVER: "false"})), None),
+    ] {
+        let expected =
+            expected.map(|it| if it == "spec" { it.to_owned() } else { format!("metadata.annotations[{it}]") });
+        assert_eq!(update(old, &new).take_over_change(), expected, "{old} -> {new}");
+    }
+    assert!(Review { old: None, new: application(&pending) }.take_over_change().is_some());
+    assert!(Review { old: None, new: application(&none) }.take_over_change().is_none());
+}

@@ -38,6 +38,8 @@ pub struct Repository {
     shared_with: Vec<String>,
     /// `status.packages`.
     pub(super) packages: Value,
+    /// `status.message`, if it is being deleted.
+    pub(super) deletion_message: Option<String>,
 }
 
 /// How a registry is reached.
@@ -184,6 +186,7 @@ impl Repository {
                 .map(str::to_owned)
                 .collect(),
             packages: object["status"]["packages"].clone(),
+            deletion_message: Meta::of(object).deleting.then(|| text(object, "/status/message").to_owned()),
         }
     }
 

@@ -141,3 +141,24 @@ fn the_tags_of_a_chart_are_read_as_helm_writes_them() {
     }
     assert!(of("new").access.unwrap_err().message.starts_with("spec.charts[1].versions"));
 }
+
+#[test]
+fn a_repository_that_is_being_deleted_names_its_applications_once() {
+    let user = |number: usize| {
+        let spec = json!({"packageRepositoryName": "main", "packageName": "shop", "packageVersion": "v1.0.0"});
+        User::of(&json!({"metadata": {"namespace": "n", "name": format!("a{number}")}, "spec": spec}))
+    };
+    let writes = |deleted: Option<&str>, status: &Value| {
+        let metadata =
+            json!({"name": "main", "deletionTimestamp": deleted, "finalizers": [usage::REPOSITORY_FINALIZER]});
+        let repositories = vec![Repository::of(&json!({"metadata": metadata, "status": status}))];
+        plan(&Objects { repositories, users: (0..7).map(user).collect(), ..Objects::default() })
+    };
+    let (deleted, active) = (Some("2026-01-01T00:00:00Z"), json!({"phase": "Active"}));
+    assert_eq!(writes(None, &active), []);
+    let first = writes(deleted, &active);
+    let [Write::Status(Kind::Repository, _, status)] = first.as_slice() else { panic!("{first:?}") };
+    assert_eq!(status["phase"], "Terminating");
+    assert!(text(status, "/message").contains("n/a0, n/a1, n/a2, n/a3, n/a4, and 2 more."), "{status}");
+    assert_eq!(writes(deleted, status), []);
+}

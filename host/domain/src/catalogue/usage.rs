@@ -85,9 +85,12 @@ pub fn plan(objects: &Objects) -> Vec<Write> {
         }
     }
     let mut writes = Vec::new();
-    for Repository { meta, .. } in &objects.repositories {
-        let used = by_version.keys().any(|id| id.repository() == meta.name);
-        writes.extend(finalizer(Kind::Repository, meta, REPOSITORY_FINALIZER, used));
+    for repository in &objects.repositories {
+        let meta = &repository.meta;
+        let is_user = |user: &&User| user.versions.iter().any(|id| id.repository() == meta.name);
+        let users: Vec<&User> = objects.users.iter().filter(is_user).collect();
+        writes.extend(finalizer(Kind::Repository, meta, REPOSITORY_FINALIZER, !users.is_empty()));
+        writes.extend(terminating_status(repository, &users));
     }
     let mut offered: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for Published { meta, id, exists, usage, .. } in &objects.versions {
@@ -119,6 +122,28 @@ pub fn plan(objects: &Objects) -> Vec<Write> {
     let left = packages.into_values().filter(|(meta, _)| !meta.deleting);
     writes.extend(left.map(|(meta, _)| Write::Delete(Kind::Package, meta.clone())));
     writes
+}
+
+/// Names the Applications that the deletion of a repository waits for.
+fn terminating_status(repository: &Repository, users: &[&User]) -> Option<Write> {
+    const NAMED: usize = 5;
+    let (shown, name) = (repository.deletion_message.as_ref().filter(|_| !users.is_empty())?, &repository.meta.name);
+    let mut names: Vec<String> = users.iter().take(NAMED).map(|it| format!("{}/{}", it.namespace, it.name)).collect();
+    names.extend((users.len() > NAMED).then(|| format!("and {} more", users.len() - NAMED)));
+    let message = format!(
+        "the deletion waits for the Applications that use this repository: {}. To undo the deletion, run `kubectl patch \
+         packagerepository {name} --type merge -p '{{\"metadata\":{{\"finalizers\":null}}}}'` and create it again",
+        names.join(", ")
+    );
+    (*shown != message)
+        .then(|| Write::Status(Kind::Repository, name.clone(), json!({"phase": "Terminating", "message": message})))
+}
+
+/// The write that lets the deletion of a version finish although it is in use. Internal.
+#[doc(hidden)]
+#[must_use]
+pub fn release_version(meta: &Meta) -> Option<Write> {
+    finalizer(Kind::Version, meta, VERSION_FINALIZER, false).filter(|_| meta.deleting)
 }
 
 fn package_status(name: &str, available: &BTreeSet<&str>, users: &[&User], repositories: &[Repository]) -> Value {

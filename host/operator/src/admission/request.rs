@@ -48,6 +48,22 @@ pub(super) struct Metadata {
     pub(super) namespace: String,
     pub(super) name: String,
     deletion_timestamp: Option<String>,
+    annotations: Option<Annotations>,
+}
+
+/// Those that [`Review::take_over_change`] reads.
+#[derive(Deserialize, Serialize)]
+struct Annotations {
+    #[serde(rename = "packages.deckhouse.io/take-over")]
+    take_over: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/take-over-allow-changes")]
+    take_over_allow_changes: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/approve-deletion")]
+    approve_deletion: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/field-conflicts")]
+    field_conflicts: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/keep-secrets")]
+    keep_secrets: Option<String>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -73,7 +89,8 @@ struct Spec {
 impl Object {
     fn outline(&self) -> Result<Value, Failure> {
         let spec = serde_json::from_str::<Option<Spec>>(text(&self.spec)).map_err(malformed)?.unwrap_or_default();
-        Ok(json!({"metadata": self.metadata, "spec": {
+        let version = self.status.as_ref().and_then(|it| it.current_version.as_deref()).map(RawValue::get);
+        Ok(json!({"metadata": self.metadata, "status": {"currentVersion": version}, "spec": {
             "packageRepositoryName": spec.package_repository_name, "packageName": spec.package_name,
             "packageVersion": spec.package_version, "settings": text(&spec.settings), "text": text(&self.spec),
             "settingsFrom": [text(&spec.settings_from)],
@@ -88,7 +105,8 @@ pub(super) struct RawReview {
 }
 
 impl RawReview {
-    /// Enough for [`Review::triage`], with texts in place of trees: the API server writes equal values as equal texts.
+    /// Enough for [`Review::triage`] and [`Review::take_over_change`], with texts in place of trees: the API server writes
+    /// equal values as equal texts.
     pub(super) fn outline(&self) -> Result<Review, Failure> {
         Ok(Review { new: self.new.outline()?, old: self.old.as_ref().map(Object::outline).transpose()? })
     }

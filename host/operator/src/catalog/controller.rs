@@ -118,11 +118,13 @@ async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mu
             let Some(mut scanner) = scanner.clone() else { continue };
             let catalogue = catalogue.clone();
             let scans = async move {
-                let mut failures = 0;
+                let (mut failures, mut deleted) = (0, BTreeSet::new());
                 loop {
                     failures = if scanner.registry(&remote).boxed().await { 0 } else { failures + 1 };
                     catalogue.changed();
-                    tokio::time::sleep(remote.repository.scan_pause(failures)).await;
+                    // Deleting a version accepts the new content of a moved tag, which takes a scan.
+                    let deletion = scanner.version_deleted(&remote.repository.meta.name, &mut deleted);
+                    let _ = tokio::time::timeout(remote.repository.scan_pause(failures), deletion).await;
                 }
             };
             let task: AbortOnDropHandle<()> =

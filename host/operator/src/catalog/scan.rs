@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::metadata::{self, CHANGELOG};
 use barbless_domain::catalogue::signature::is_unverified;
-use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Published, VersionId};
+use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Meta, Published, VersionId, usage};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::dns_label;
 use barbless_domain::limits::{CHANNELS_PER_PACKAGE, PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
@@ -138,7 +138,8 @@ impl Scanner {
                 .as_ref()
                 .and_then(Published::of),
         };
-        if let Some(known) = known.filter(|it| it.draft.is_none())
+        let is_deleted = known.as_ref().is_some_and(|it| it.meta.deleting);
+        if let Some(known) = known.filter(|it| it.draft.is_none() && !is_deleted)
             && let Some(pin) = known.pin(&address)
         {
             self.mark(&known, true).await?;
@@ -149,10 +150,12 @@ impl Scanner {
                 let (manifest, _) = Image::manifest(registry, id.package(), Part::Manifest(pin)).await?;
                 remote.verify(registry, id.package(), [pin, &digest(&manifest)]).await
             };
-            self.report_verification(id, verified.boxed().await, had_verification).await?;
+            let verified = self.report_verification(id, verified.boxed().await, had_verification).await;
             if registry.has_digest(id.package(), tag, pin).boxed().await? {
-                return Ok(());
+                return verified;
             }
+            // The pinned manifest may have been removed when the tag moved.
+            or_none(verified)?;
             let hint = format!(
                 "publish changes as a new version, or delete ApplicationPackageVersion {} to accept them",
                 known.meta.name
@@ -173,8 +176,37 @@ impl Scanner {
                 };
             describe(id.clone(), source, notes, json!({"repository": address, "digest": digest})).await
         };
-        let published = self.publish(id, status.boxed().await).await;
+        let status = status.boxed().await;
+        if is_deleted {
+            // The old pin stays until there is something to replace it.
+            status.as_ref().map_err(Failure::clone)?;
+            self.unpin(id).boxed().await.map_err(|error| api_failure(&error))?;
+        }
+        let published = self.publish(id, status).await;
         self.report_verification(id, verified, had_verification).await.and(published)
+    }
+
+    /// Lets the deletion of a version in use finish, so that it can be published again from its tag.
+    async fn unpin(&self, id: &VersionId) -> Result<(), barbless_cluster::Error> {
+        let object = self.cluster.package_version(id).await?;
+        match object.and_then(|it| usage::release_version(&Meta::of(&it))) {
+            Some(write) => self.cluster.write_catalogue(&write).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until somebody deletes a version of the repository. `seen` has the UIDs of those that were noticed before.
+    pub(super) async fn version_deleted(&mut self, repository: &str, seen: &mut BTreeSet<String>) {
+        loop {
+            let deleted = self.versions.select(|it| it.meta.deleting && it.id.repository() == repository);
+            let deleted = BTreeSet::from_iter(deleted.into_iter().flatten().map(|it| it.meta.uid));
+            let is_new = !deleted.is_subset(seen);
+            *seen = deleted;
+            if is_new {
+                return;
+            }
+            self.versions.changed().await;
+        }
     }
 
     /// Writes the condition `Verified`, unless the outcome is an unrelated failure. Returns any failure.

@@ -7,6 +7,7 @@ use barbless_cluster::{Cluster, Error, SIGN_RECORDS};
 use barbless_domain::grant::policy::Enforcement;
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::records::signing_name;
+use futures::StreamExt as _;
 use futures::future::join_all;
 use tokio::sync::watch;
 
@@ -27,6 +28,19 @@ type Releases = Vec<(ApplicationId, Cluster)>;
 /// Loads the key. Returns the releases to sign, if there is a request.
 pub(super) async fn load(shared: &Shared) -> Option<Releases> {
     retrying(shared, || try_load(shared)).await.flatten()
+}
+
+/// Signs what a new key asks for, when another replica has created it or an administrator has restored it. Never ends.
+pub(super) async fn sign_after_replacement(shared: &Shared) {
+    let mut replacements = shared.cluster.record_key_replacements();
+    while replacements.next().await.is_some() {
+        tracing::info!("the key of the release records was replaced");
+        // Other replicas may still be writing records with the old key.
+        tokio::time::sleep(PAUSE).await;
+        if let Some(releases) = load(shared).await {
+            Box::pin(sign_all(shared, releases)).await;
+        }
+    }
 }
 
 /// Loads the key for a shard, and notes which of its applications the leader has yet to sign.

@@ -65,9 +65,20 @@ async fn observe(State((replica, own, log)): State<Observer>, mut request: Reque
             let query = request.uri().query().unwrap_or_default();
             *request.uri_mut() = format!("{path}?labelSelector=test%3D{own}&{query}").parse().unwrap();
         }
+        if path == "/apis/coordination.k8s.io/v1/leases" {
+            let query = request.uri().query().unwrap_or_default();
+            *request.uri_mut() =
+                format!("/apis/coordination.k8s.io/v1/namespaces/{own}/leases?{query}").parse().unwrap();
+        }
         return next.run(request).await;
     }
     if path.contains("/leases") {
+        // A claim to all namespaces would refuse the operators of the other tests.
+        let (mut parts, body) = request.into_parts();
+        let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+        let body = String::from_utf8_lossy(&body).replace(r#""*""#, &format!(r#""{own}-none""#));
+        parts.headers.remove("content-length");
+        let request = Request::from_parts(parts, body.into());
         let mut log = log.lock().await;
         let (parts, body) = next.run(request).await.into_parts();
         let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
