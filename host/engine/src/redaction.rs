@@ -19,6 +19,7 @@ pub(crate) use barbless_domain::sensitive::REDACTED;
 
 pub mod logs;
 pub(crate) mod patterns;
+pub mod revisions;
 pub mod secrets;
 #[cfg(test)]
 mod tests;
@@ -72,6 +73,7 @@ struct Known {
     /// JSON pointers of secret settings.
     paths: RecentSet,
     cached: Option<Arc<Secrets>>,
+    rendered: Arc<revisions::RenderedLines>,
 }
 
 /// The secrets of one application.
@@ -146,6 +148,14 @@ impl Redactor {
         }
     }
 
+    /// Registers the output of templates. The secrets that the render has read must be registered already.
+    pub(crate) fn add_rendered<'a>(&self, objects: impl IntoIterator<Item = &'a Value>) {
+        for object in objects {
+            self.add_objects([object]);
+            Arc::make_mut(&mut self.known().rendered).add(object);
+        }
+    }
+
     /// Registers the settings that are sensitive by their name, by the schema, or by `add_paths`.
     pub fn add_settings(&self, settings: &Value, package: Option<&Package>) {
         secrets::named_texts(settings, &mut |text| self.add_password(text));
@@ -164,7 +174,7 @@ impl Redactor {
 
     /// Everything that is registered, for masking documents.
     pub fn secrets(&self) -> Arc<Secrets> {
-        let Known { values, contents, names, paths, cached } = &mut *self.known();
+        let Known { values, contents, names, paths, cached, rendered: _ } = &mut *self.known();
         Arc::clone(cached.get_or_insert_with(|| {
             let names = Vec::from_iter(names.iter().map(String::as_str)).join("\0");
             let texts = values.iter().chain(contents.iter()).filter(|text| !names.contains(text.as_str()));

@@ -70,7 +70,7 @@ async fn handle(
     let answer = async {
         let query = Query::parse(&uri)?;
         let review = api.reviews.acquire().await;
-        let user = Box::pin(auth::admit(&api.shared.cluster, &headers, &chain.0, &query)).await?;
+        let user = Box::pin(auth::admit(&api.shared, &headers, &chain.0, &query)).await?;
         drop(review);
         if query.reveals() {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");

@@ -28,7 +28,8 @@ impl Desk {
         std::fs::write(stage.path("token"), token["status"]["token"].as_str().unwrap()).unwrap();
         let rule =
             json!({"apiGroups": ["deckhouse.io"], "resources": ["applications/inspect"], "verbs": ["get", "reveal"]});
-        stage.send("POST", RBAC, "roles", &json!({"metadata": metadata, "rules": [rule]})).await.unwrap();
+        let records = json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["list"]});
+        stage.send("POST", RBAC, "roles", &json!({"metadata": metadata, "rules": [rule, records]})).await.unwrap();
         let binding = json!({
             "metadata": metadata, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "user"},
             "subjects": [{"kind": "ServiceAccount", "name": "user", "namespace": stage.api.namespace()}],

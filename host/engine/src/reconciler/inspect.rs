@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::Record;
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
@@ -15,7 +16,8 @@ use serde_json::{Value, json};
 
 use super::instance::LoadedPackage;
 use super::{Context, Handle, now, release};
-use crate::format::{moment, spelled};
+use crate::format::{moment, spelled, text_of};
+use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
 use crate::run_store::shown;
 
@@ -93,6 +95,21 @@ impl Inspection {
         Secrets::of(objects.into_iter().chain(&filtered), documents)
             .with(runs.iter().flat_map(|run| &run.told))
             .union(&self.context.instance.redactor.secrets())
+    }
+
+    /// Masks the objects of its release records. `known` is [`Self::secrets`].
+    pub fn revision_mask(&self, history: &[Record], known: &Secrets) -> RevisionMask {
+        let (id, instance) = (self.app.id(), &self.context.instance);
+        let has_credentials = instance.bundles.registry(id.namespace()).is_some_and(|registry| {
+            let config = text_of(&registry["dockercfg"]);
+            Secrets::default().mask_text(config) != config
+        });
+        let reads_secrets = self.package.as_ref().is_none_or(|loaded| {
+            // The repository may have shared its credentials earlier.
+            let names_credentials = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|it| it.contains("dockercfg"));
+            reads_objects(&loaded.grant.permissions) || loaded.package.source.iter().any(|it| names_credentials(it.1))
+        });
+        RevisionMask::new(history, &instance.redactor, known, id.is_module() || has_credentials || reads_secrets)
     }
 
     /// The rendered objects.

@@ -218,7 +218,7 @@ impl ReleaseRenderer<'_> {
         let [mut objects, definitions] = [rendered.manifests, rendered.crds].map(|all| {
             Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
         });
-        context.instance.redactor.add_objects(objects.iter().map(|it| &it.object));
+        context.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
         for warning in resources::overlay(&context.instance.data().resource_requests, &mut objects) {
             tracing::warn!(application = %id, "{warning}");
         }

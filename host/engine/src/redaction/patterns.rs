@@ -1,4 +1,4 @@
-//! Finds secrets by their form: PEM private keys, base64 and whole words.
+//! Finds secrets by their form: PEM private keys, registry logins, base64 and whole words.
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -31,6 +31,16 @@ pub(crate) fn mask_private_keys(mut text: &str) -> String {
         text = end.map_or("", |(_, rest)| rest);
     }
     masked + text
+}
+
+/// The `auth` values of a Docker configuration in a text. Each is the base64 of `USER:PASSWORD`.
+pub(crate) fn registry_logins(text: &str) -> impl Iterator<Item = &str> {
+    let registries = text.split_once("\"auths\"").map_or("", |(_, rest)| rest);
+    let values = registries.split("\"auth\"").skip(1).filter_map(|rest| {
+        let value = rest.trim_start().strip_prefix(':')?.trim_start().strip_prefix('"')?;
+        Some(value.split_once('"')?.0)
+    });
+    values.filter(|it| !it.is_empty())
 }
 
 fn is_base64(c: char) -> bool {

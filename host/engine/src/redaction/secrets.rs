@@ -22,7 +22,7 @@ const BEFORE: &str = "(redacted: before)";
 /// In place of what it changes to.
 const AFTER: &str = "(redacted: after)";
 /// Shorter texts are not looked for elsewhere: `true` or `5432` in a Secret would mask half of a plan.
-const LEARNT_BYTES_MIN: usize = 8;
+pub(super) const LEARNT_BYTES_MIN: usize = 8;
 /// What stands where the sandbox cut a text of a guest: a secret may begin before it.
 const CUT: &str = "… [cut]";
 /// Secrets that are looked for elsewhere.
@@ -141,7 +141,8 @@ impl Secrets {
         if self.shown {
             return text.to_owned();
         }
-        let mut text = patterns::mask_private_keys(text);
+        let logins = patterns::registry_logins(text);
+        let mut text = logins.fold(patterns::mask_private_keys(text), |text, login| text.replace(login, REDACTED));
         let has_lines = text.contains('\n');
         for secret in &self.learnt {
             if text.contains(secret.as_str()) {
@@ -156,6 +157,7 @@ impl Secrets {
         }
         let text = patterns::mask_base64(&text, |decoded| {
             patterns::find_private_key(decoded).is_some()
+                || patterns::registry_logins(decoded).next().is_some()
                 || self.learnt.iter().any(|secret| decoded.contains(secret.as_str()))
         });
         if text.contains(CUT) { self.mask_beginnings(&text) } else { text }
@@ -227,7 +229,7 @@ impl Secrets {
 }
 
 /// Secrets that differ must not look the same.
-fn tell_apart(before: &Value, after: &Value, old: &mut Value, new: &mut Value) {
+pub(super) fn tell_apart(before: &Value, after: &Value, old: &mut Value, new: &mut Value) {
     if before == after {
         return;
     }
@@ -280,9 +282,16 @@ pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
             }
         }
     };
-    plain(text);
-    if let Some(decoded) = STANDARD.decode(text.trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok()) {
-        plain(&decoded);
+    let decode = |text: &str| STANDARD.decode(text.trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let decoded = decode(text);
+    for text in std::iter::once(text).chain(decoded.as_deref()) {
+        plain(text);
+        for login in patterns::registry_logins(text) {
+            plain(login);
+            if let Some((_, password)) = decode(login).as_deref().and_then(|it| it.split_once(':')) {
+                plain(password);
+            }
+        }
     }
 }
 

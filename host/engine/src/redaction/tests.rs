@@ -89,3 +89,16 @@ fn a_log_line_is_redacted_by_its_application_or_else_by_all() {
         assert_eq!(line, expected);
     }
 }
+
+#[test]
+fn registry_credentials_are_found_by_their_form_and_in_parts() {
+    let login = STANDARD.encode("robot:made-up-password");
+    let config = json!({"auths": {"registry.example": {"auth": login}}}).to_string();
+    let redactor = Redactor::default();
+    assert_eq!(redacted(&redactor, &config), r#"{"auths":{"registry.example":{"auth":"(redacted)"}}}"#);
+    assert_eq!(redacted(&redactor, &STANDARD.encode(&config)), "(redacted)");
+    let anonymous = STANDARD.encode(r#"{"auths":{}}"#);
+    assert_eq!(redacted(&redactor, &anonymous), anonymous);
+    redactor.add_texts([STANDARD.encode(&config)]);
+    assert_eq!(redacted(&redactor, &format!("{login} robot:made-up-password")), "(redacted) robot:(redacted)");
+}

@@ -10,6 +10,7 @@ use rustls::server::WebPkiClientVerifier;
 
 use super::query::{Query, View};
 use crate::server::tls;
+use crate::shared::Shared;
 
 const AUTHENTICATED: &str = "system:authenticated";
 /// Object identifiers of X.520.
@@ -18,11 +19,12 @@ const ORGANIZATION: [u64; 4] = [2, 5, 4, 10];
 
 /// The user, if they may ask this.
 pub(super) async fn admit(
-    cluster: &Cluster,
+    shared: &Shared,
     headers: &HeaderMap,
     chain: &[CertificateDer<'_>],
     query: &Query,
 ) -> Result<User, Report> {
+    let cluster = &shared.cluster;
     let caller = authenticate(cluster, headers, chain).await?.ok_or_else(|| {
         Report::new("Unauthorized", "the request has neither a token nor a client certificate that the cluster accepts")
             .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
@@ -43,6 +45,14 @@ pub(super) async fn admit(
         let approve =
             Access { verb: "create", group: access.group, resource: "applicationapprovals", ..Access::default() };
         require(cluster, &user, approve).await?;
+    }
+    if query.view == View::History && query.options.revision.is_some() {
+        // A diff shows the contents of release records, which the operator reads with its own permissions.
+        super::routing::check(shared, query)?;
+        for id in super::leader::ids(shared, &query.scope)? {
+            let records = Access { verb: "list", resource: "secrets", namespace: id.namespace(), ..Access::default() };
+            require(cluster, &user, records).await?;
+        }
     }
     if query.reveals() {
         // A verb, because read-only roles often have `get` on every resource of a group.

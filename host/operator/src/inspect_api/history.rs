@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::format::text_of;
-use barbless_engine::redaction::Redactor;
+use barbless_engine::reconciler::inspect::Inspection;
+use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use serde_json::{Value, json};
@@ -24,6 +25,7 @@ pub(super) async fn revision(
     cluster: &Cluster,
     id: &ApplicationId,
     options: &Options,
+    inspection: &Inspection,
     known: &Secrets,
 ) -> Result<Value, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
@@ -31,13 +33,11 @@ pub(super) async fn revision(
         Report::new("RevisionNotFound", "there is no record of this revision")
             .hint("barbless history lists the revisions")
     })?;
-    let redactor = Redactor::default();
-    history.iter().for_each(|record| redactor.add_record(record, None));
-    let secrets = if options.show_secrets { Secrets::shown() } else { known.union(&redactor.secrets()) };
+    let mask = if options.show_secrets { RevisionMask::shown() } else { inspection.revision_mask(&history, known) };
     let previous = history.iter().rfind(|it| it.revision < record.revision);
     let mut item = item(record, options.show_secrets);
     item["comparedWith"] = json!(previous.map(|it| it.revision));
-    item["changes"] = changes(previous, record, &secrets);
+    item["changes"] = changes(previous, record, &mask);
     Ok(item)
 }
 
@@ -54,13 +54,13 @@ fn item(record: &Record, show_secrets: bool) -> Value {
     })
 }
 
-fn changes(previous: Option<&Record>, record: &Record, secrets: &Secrets) -> Value {
+fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> Value {
     let (before, after) = (previous.map(by_name).unwrap_or_default(), by_name(record));
     let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
     let changes = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).map(|name| {
-        let (before, after) = secrets.mask_objects(before.get(name).copied(), after.get(name).copied());
+        let (before, after) = mask.mask_objects(before.get(name).copied(), after.get(name).copied());
         let [kind, name, ..] = name;
-        json!({"object": secrets.mask_text(&format!("{kind}/{name}")), "before": before, "after": after})
+        json!({"object": mask.secrets().mask_text(&format!("{kind}/{name}")), "before": before, "after": after})
     });
     changes.collect()
 }

@@ -126,8 +126,8 @@ async fn items_of(
             vec![item]
         }
         (View::Render, Some(it)) => it.manifests(&secrets),
-        (View::History, Some(_)) => {
-            vec![Box::pin(super::history::revision(&replica.services().cluster, id, options, &secrets)).await?]
+        (View::History, Some(it)) => {
+            vec![Box::pin(super::history::revision(&replica.services().cluster, id, options, it, &secrets)).await?]
         }
         (View::Approval, Some(_)) => Vec::from_iter(plan),
         (View::Dump, Some(it)) => {
@@ -147,7 +147,7 @@ async fn items_of(
     Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
 }
 
-fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
+pub(super) fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
     let mut modules = replica.modules().into_iter().flat_map(crate::modules::Modules::all_ids);
     Ok(match scope {
         Scope::One(id) => vec![id.clone()],

@@ -179,6 +179,8 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
         (&alice, "dump kube-public/nosuch", 6, "Forbidden"),
         (&alice, "runs -A", 6, "at the cluster scope"),
         (&alice, "dump --show-secrets", 6, "cannot reveal"),
+        (&alice, "history web --revision 1", 6, "cannot list secrets in namespace \"default\""),
+        (&root, "history web --revision 1", 5, "RevisionNotFound"),
         (&alice, "replay 1", 6, "cannot reveal"),
         (&alice, "dump --as root", 6, "cannot impersonate users"),
         (&alice, "dump --as alice --as-group system:masters", 6, "cannot impersonate groups"),
@@ -272,6 +274,7 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
         site.cluster.apply_object("test", "", &object).await.unwrap();
     }
     site.check(&alice, "dump module/vault", 0, "(redacted)").await;
+    site.check(&alice, "history module/vault --revision 1", 6, "list secrets in namespace \"default-modules\"").await;
     for line in ["dump module/vault --show-secrets", "dump module/global", "queue list module/"] {
         site.check(&alice, line, 6, "Forbidden").await;
     }

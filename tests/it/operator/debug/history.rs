@@ -34,6 +34,45 @@ async fn rollback_restores_a_revision_of_the_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_diff_shows_no_secret_that_was_rotated_before_a_restart() {
+    let desk = Desk::new().await;
+    let stage = &desk.stage;
+    let copy = r#"{{ $key := (lookup "v1" "Secret" .Release.Namespace "outside").data.key }}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: copy}, data: {
+  plain: "db://app:{{ $key | b64dec }}@db", encoded: "{{ $key }}", greeting: "Hello, {{ .Values.word }}!" }}"#;
+    let reads = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
+    stage.publish(&plain("shop", "1.0.0", reads).with("templates/copy.yaml", copy));
+    let note = |text: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "note"}, "data": {"text": text}});
+    for (version, text) in [("1.0.0", "the first edition"), ("2.0.0", "the second edition")] {
+        stage.publish(&plain("notes", version, "").with("templates/note.yaml", &note(text).to_string()));
+    }
+    let secret = |value: &str| json!({"metadata": {"name": "outside"}, "stringData": {"key": value}});
+    stage.send("POST", "api/v1", "secrets", &secret("made-up-old")).await.unwrap();
+    let operator = desk.operator().await;
+    stage.install("web", "shop", json!({"word": "moon"})).await;
+    stage.install("notes", "notes", json!({})).await;
+    stage.ready("web").await;
+    stage.ready("notes").await;
+    operator.stop().await;
+
+    stage.send("PATCH", "api/v1", "secrets/outside", &secret("made-up-new")).await.unwrap();
+    stage.change("web", json!({"settings": {"word": "world"}})).await;
+    stage.change("notes", json!({"packageVersion": "2.0.0"})).await;
+    let _operator = desk.operator().await;
+    stage.shows("web", "word", json!("world")).await;
+    for (revision, parts) in
+        [(1, &["Hello, moon!"][..]), (2, &["Hello, moon!", "Hello, world!", "db://app:(redacted)"])]
+    {
+        let diff = desk.shows(&format!("history web --revision {revision} -o json"), parts).await;
+        assert!(!diff.contains("made-up") && !diff.contains("bWFkZS11cC"), "{diff}");
+        assert!(!diff.contains("heritage\": \"(redacted") && !diff.contains("application\": \"(redacted"), "{diff}");
+    }
+    desk.shows("history web --revision 2 --show-secrets", &["made-up-old", "made-up-new"]).await;
+    // A package that can read no Secret has nothing to hide.
+    desk.shows("history notes --revision 2", &["the first edition", "the second edition"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn logs_are_followed_and_a_run_of_the_operator_is_replayed() {
     let desk = Desk::new().await;
     let stage = &desk.stage;
