@@ -415,3 +415,27 @@ fn the_scan_sees_code_and_only_code() {
     assert_eq!(text_of(5), None, "a block of tests is skipped");
     assert!(text_of(9).is_some_and(|line| line.contains("dbg!")), "{found:?}");
 }
+
+#[test]
+fn only_the_executor_writes_a_release_and_only_the_hook_writer_an_operation() {
+    let members = members();
+    let engine = members.iter().find(|member| member.name == "barbless-engine").unwrap();
+    let writes = [
+        ".deploy(",
+        ".deploy_with_identity(",
+        ".apply_release(",
+        ".remove_release(",
+        ".uninstall(",
+        ".undo_edit(",
+        ".find_edit(",
+        "cluster.perform(",
+    ];
+    let mut files = Vec::new();
+    for file in sources(&members, engine).iter().filter(|file| !is_test(engine, file)) {
+        let text: String = read(file).split_whitespace().collect();
+        if writes.iter().any(|call| text.contains(call)) {
+            files.push(file.file_name().unwrap().to_owned());
+        }
+    }
+    assert_eq!(files, ["executor.rs"]);
+}

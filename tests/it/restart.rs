@@ -92,6 +92,11 @@ async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down
                 "stopped at {step:?}: a hook has the settings of the user"
             );
         }
+        eventually("the garbage collector to delete the generated values of the purged PVC", async || {
+            let saved = second.object("v1", "Secret", "sh.helm.release.v1.reader.suspended").await;
+            saved.map_or(Ok(()), |it| Err(it["metadata"].to_string()))
+        })
+        .await;
         let own = |name: &String| name != "kube-root-ca.crt" && name != "kubernetes";
         for kind in ["ConfigMap", "Secret", "Service"] {
             let mut left = second.names("v1", kind).await;

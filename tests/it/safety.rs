@@ -18,4 +18,5 @@ pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
 mod records;
+mod retention;
 mod settings_from;

@@ -44,6 +44,8 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [barbless, barbless-scope], verbs: [list]}
   # Whether an Application is deleted together with its namespace.
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+  # Whether it is deleted together with its CRD.
+  - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], resourceNames: [applications.deckhouse.io], verbs: [get]}
   # Whether a pending PVC waits for its first consumer.
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
@@ -80,6 +82,8 @@ kind: ClusterRole
 rules:
   - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch, patch]}
   - {apiGroups: [deckhouse.io], resources: [applications/status], verbs: [patch]}
+  # One empty dependent of each Application, which shows whether it was deleted with --cascade=orphan.
+  - {apiGroups: [apps], resources: [controllerrevisions], verbs: [get, create, patch, delete]}
   - {apiGroups: [""], resources: [events], verbs: [get, list, create, patch]}
   {{- with include "barbless.impersonated" . | fromJsonArray }}
   - {apiGroups: [""], resources: [serviceaccounts], resourceNames: {{ toJson . }}, verbs: [impersonate]}

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::Cluster;
 use crate::crd::{
     Application, ApplicationSpec, ApplicationStatus, Condition, CurrentVersion, FINALIZER, GROUP, Maintenance,
-    RecentRun, Summary, UpdateMode, VERSION,
+    PendingDeletion, RecentRun, Summary, UpdateMode, VERSION,
 };
 use crate::error::Error;
 use crate::event::seconds;
@@ -177,7 +177,7 @@ pub(crate) fn reference(id: &ApplicationId) -> ObjectRef {
     ObjectRef { gvk: gvk(), namespace: id.namespace().to_owned(), name: id.name().to_owned() }
 }
 
-fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
+pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
     let text = |field: &str| metadata(object, field).unwrap_or_default().to_owned();
     let generation = object.pointer("/metadata/generation").and_then(Value::as_i64).unwrap_or_default();
     let bad = |reason, why: String| MalformedApplication {
@@ -598,20 +598,23 @@ impl Cluster {
         now: Timestamp,
     ) -> Result<bool, Error> {
         let target = ObjectRef { gvk: gvk(), namespace: namespace.to_owned(), name: name.to_owned() };
-        self.refuse(&target, status, now).await
+        self.refuse(&target, status, None, now).await
     }
 
     pub(crate) async fn refuse(
         &self,
         target: &ObjectRef,
         status: &barbless_domain::status::Status,
+        pending_deletion: Option<PendingDeletion>,
         now: Timestamp,
     ) -> Result<bool, Error> {
         let refusal = ApplicationStatus::from(status);
         self.change_status(target, |before, _| {
             let ApplicationStatus { observed_generation, mut conditions, summary, .. } = refusal.clone();
             keep_transitions(&mut conditions, before, now);
-            let status = ApplicationStatus { observed_generation, conditions, summary, ..before.clone() };
+            let pending_deletion = pending_deletion.clone();
+            let status =
+                ApplicationStatus { observed_generation, conditions, summary, pending_deletion, ..before.clone() };
             (status != *before).then_some(status)
         })
         .await
@@ -761,5 +764,11 @@ impl From<&RunRecord> for RecentRun {
             result: record.end.reason().to_owned(),
             start_time: seconds(Timestamp::from_millisecond(record.started_unix_ms.cast_signed()).unwrap_or_default()),
         }
+    }
+}
+
+impl From<&barbless_domain::approval::PendingDeletion> for PendingDeletion {
+    fn from(pending: &barbless_domain::approval::PendingDeletion) -> Self {
+        Self { id: pending.id.clone(), objects: pending.objects.clone() }
     }
 }

@@ -19,7 +19,7 @@ mod settings_from;
 mod update;
 mod verify;
 
-pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval};
+pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval, PendingDeletion};
 pub use drift::{DriftDetection, DriftMode, IgnoreRule};
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
 pub use settings_from::{SettingsReference, SettingsReferenceKind};
@@ -144,6 +144,19 @@ pub struct ApplicationSpec {
     /// Detection of edited and deleted objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drift_detection: Option<DriftDetection>,
+    /// What deleting the Application does to its release. Default: `Delete`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<DeletionPolicy>,
+}
+
+/// What deleting an Application does to its release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum DeletionPolicy {
+    /// Delete hooks run and the release is uninstalled.
+    Delete,
+    /// The objects and release records stay. An Application of the same name resumes them.
+    Orphan,
 }
 
 /// A maintenance mode.
@@ -239,6 +252,9 @@ pub struct ApplicationStatus {
     /// The request that waits for an ApplicationApproval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_approval: Option<PendingApproval>,
+    /// The loss of data that waits for `barbless approve`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_deletion: Option<PendingDeletion>,
     /// Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
     /// the `failed` versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -656,6 +672,13 @@ fn definition(crd: &CustomResourceDefinition) -> Value {
             "labels".to_owned(),
             serde_json::json!({"heritage": "deckhouse", "app.kubernetes.io/name": "barbless"}),
         );
+        // Deleting a CRD deletes all its objects.
+        let against_pruning = json!({
+            "helm.sh/resource-policy": "keep",
+            "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+            "kustomize.toolkit.fluxcd.io/prune": "disabled",
+        });
+        metadata.insert("annotations".to_owned(), against_pruning);
     }
     value
 }

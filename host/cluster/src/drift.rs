@@ -1,9 +1,9 @@
 //! Finds and undoes edits of a release's objects. A dry run tells, so defaults and mutating webhooks are not drift.
 
-use barbless_domain::drift;
+use barbless_domain::drift::{self, EditState, ObjectEdit};
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::conflict::{self, Rule, Settled};
+use barbless_domain::release::conflict::{self, Rule, Settled, Settlement};
 use barbless_domain::release::{ReleaseObject, changes_nothing};
 use serde_json::Value;
 
@@ -35,6 +35,47 @@ impl Cluster {
         rules: &[Rule],
         correct: bool,
     ) -> Result<Option<Edit>, Error> {
+        let Some(edit) = self.compare_object(application, object, rules).await? else { return Ok(None) };
+        let is_corrected = correct && self.undo_edit(application, object, rules, &edit).await?;
+        Ok(Some(Edit { fields: edit.fields, is_corrected }))
+    }
+
+    /// Internal. Compares an object with the live one, and writes nothing.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn compare_object(
+        &self,
+        application: &ApplicationId,
+        object: &ReleaseObject,
+        rules: &[Rule],
+    ) -> Result<Option<ObjectEdit>, Error> {
+        Ok(self.edit_of(application, object, rules, None).await?.map(|(edit, _)| edit))
+    }
+
+    /// Internal. Undoes an edit, unless the object has changed since it was found. Returns whether it did.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn undo_edit(
+        &self,
+        application: &ApplicationId,
+        object: &ReleaseObject,
+        rules: &[Rule],
+        edit: &ObjectEdit,
+    ) -> Result<bool, Error> {
+        Ok(self.edit_of(application, object, rules, Some(edit)).await?.is_some_and(|(_, is_undone)| is_undone))
+    }
+
+    async fn edit_of(
+        &self,
+        application: &ApplicationId,
+        object: &ReleaseObject,
+        rules: &[Rule],
+        undo: Option<&ObjectEdit>,
+    ) -> Result<Option<(ObjectEdit, bool)>, Error> {
         let Some(expected) = drift::expected(object) else { return Ok(None) };
         let at = Target { resource: &self.resolve(&object.target.gvk).await?, object: &object.target };
         let is_ours = |live: &Value| {
@@ -44,7 +85,7 @@ impl Cluster {
             let live =
                 self.get_in(&at).await?.filter(|live| is_ours(live) && !changes_nothing(&expected, live, MANAGER));
             let Some(live) = live else { return Ok(None) };
-            match self.compare(&at, expected.clone(), &live, rules, correct).await {
+            match self.compare(&at, expected.clone(), &live, rules, undo).await {
                 Err(error) if error.is_lost_race() => {}
                 outcome => return outcome,
             }
@@ -58,8 +99,12 @@ impl Cluster {
         mut expected: Value,
         live: &Value,
         rules: &[Rule],
-        correct: bool,
-    ) -> Result<Option<Edit>, Error> {
+        undo: Option<&ObjectEdit>,
+    ) -> Result<Option<(ObjectEdit, bool)>, Error> {
+        // After the rules for single fields, so that a user can take the replica count.
+        let (specific, general): (Vec<_>, Vec<_>) =
+            rules.iter().cloned().partition(|it| it.field != "." || it.settlement == Settlement::Yield);
+        let rules = &[specific, Vec::from_iter(drift::scale_rule(at.object, live)), general].concat();
         for precondition in ["uid", "resourceVersion"] {
             expected["metadata"][precondition] = live["metadata"][precondition].clone();
         }
@@ -75,14 +120,19 @@ impl Cluster {
                 self.dry_apply_in(at, MANAGER, true, &expected).await?
             }
         };
+        let applied = drift::without_unset_fields(&expected, live, applied);
         let fields = drift::edited_fields(at.object, live, &applied, rules);
         if fields.is_empty() {
             return Ok(None);
         }
-        let is_corrected = correct && !drift::would_delete_data(live, &applied);
-        if is_corrected {
+        let state =
+            if drift::would_delete_data(live, &applied) { EditState::WouldDeleteData } else { EditState::Correctable };
+        let edit = ObjectEdit { target: at.object.clone(), fields, fingerprint: drift::fingerprint(live), state };
+        let is_undone =
+            edit.state == EditState::Correctable && undo.is_some_and(|it| it.fingerprint == edit.fingerprint);
+        if is_undone {
             self.apply_in(at, None, MANAGER, true, &expected).await?;
         }
-        Ok(Some(Edit { fields, is_corrected }))
+        Ok(Some((edit, is_undone)))
     }
 }

@@ -22,6 +22,8 @@ mod drift;
 mod error;
 mod event;
 mod gate;
+mod hook_writer;
+mod input;
 mod inventory;
 mod lease;
 mod limits;
@@ -53,6 +55,8 @@ pub use drift::Edit;
 pub use error::{ApiError, Cause, ConflictingField, Error, FieldConflict};
 pub use event::EventType;
 pub use gate::Fence;
+#[doc(hidden)]
+pub use hook_writer::HookWriter;
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease, PROCESS_ANNOTATION};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};

@@ -84,8 +84,22 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn refuse_module(&self, module: &SeenModule, why: &Failure) -> Result<(), Error> {
+        self.hold_module(module, why, None).await
+    }
+
+    /// Internal. As [`Self::refuse_module`], with the deletion that waits for approval.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn hold_module(
+        &self,
+        module: &SeenModule,
+        why: &Failure,
+        pending: Option<crd::PendingDeletion>,
+    ) -> Result<(), Error> {
         let status = barbless_domain::status::refused(module.desired.generation, why);
-        self.refuse(&reference(MODULE, &module.name), &status, jiff::Timestamp::now()).await.map(drop)
+        self.refuse(&reference(MODULE, &module.name), &status, pending, jiff::Timestamp::now()).await.map(drop)
     }
 
     /// Deletes a Module, if it is there.

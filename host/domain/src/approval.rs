@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
 
-use crate::event::Failure;
+use crate::event::{Answer, Failure};
+use crate::grant::Permission;
 use crate::identity::{ApplicationId, ObjectRef};
 
 #[cfg(test)]
@@ -25,11 +26,76 @@ const MESSAGE_PREFIX: &str = "deletion ";
 /// Room for object names in a message, which has to fit into a condition.
 const LISTED_BYTES: usize = crate::limits::STATUS_MESSAGE_BYTES * 3 / 4;
 
+/// Objects that `status.pendingDeletion` lists.
+const PENDING_OBJECTS_MAX: usize = 100;
+/// Dropped fields that are named for one CRD.
+const FIELDS_SHOWN: usize = 5;
+
+/// Internal. Why an operation waits for a person.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingDecision {
+    /// What users see.
+    pub failure: Failure,
+    /// What they are asked to approve.
+    pub subject: PendingSubject,
+}
+
+/// Internal. What waits for approval.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PendingSubject {
+    /// A loss of data.
+    Deletion(PendingDeletion),
+    /// The permissions of a version.
+    Permissions(PendingPermissions),
+}
+
+/// Internal. A loss of data that waits for approval.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingDeletion {
+    /// The ID to approve.
+    pub id: String,
+    /// The first objects that would be deleted or lose fields.
+    pub objects: Vec<String>,
+}
+
+/// Internal. A version whose permissions wait for approval.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingPermissions {
+    /// The ID to approve.
+    pub id: String,
+    /// The version.
+    pub version: String,
+    /// The permissions that it requests.
+    pub permissions: Vec<Permission>,
+}
+
+impl PendingDecision {
+    /// The decision that a request waits for.
+    #[must_use]
+    pub fn deletion(request: &DeletionRequest, application: &ApplicationId) -> Self {
+        let objects = request.objects().take(PENDING_OBJECTS_MAX).map(ToString::to_string).collect();
+        let subject = PendingSubject::Deletion(PendingDeletion { id: hash(&request.token_list()), objects });
+        Self { failure: request.failure(application), subject }
+    }
+}
+
+impl From<PendingDecision> for Answer {
+    fn from(pending: PendingDecision) -> Self {
+        Self::NeedsApproval(Box::new(pending))
+    }
+}
+
 /// A deletion that needs approval.
 #[derive(Debug, Clone)]
 pub struct DeletionRequest {
     operation: &'static str,
     tokens: BTreeMap<ObjectRef, String>,
+    /// The fields that each CRD in `tokens` loses, unless it is deleted.
+    narrowed: BTreeMap<ObjectRef, Vec<String>>,
 }
 
 impl DeletionRequest {
@@ -37,7 +103,27 @@ impl DeletionRequest {
     #[must_use]
     pub fn new(operation: &'static str, generation: i64, objects: BTreeMap<ObjectRef, String>) -> Self {
         let tokens = objects.into_iter().map(|(it, uid)| (it, hash(&format!("{operation}/{generation}/{uid}"))));
-        Self { operation, tokens: tokens.collect() }
+        Self { operation, tokens: tokens.collect(), narrowed: BTreeMap::new() }
+    }
+
+    /// Adds CRDs that lose schema fields, each with its UID and those fields.
+    pub(crate) fn with_narrowed(
+        mut self,
+        generation: i64,
+        narrowed: BTreeMap<ObjectRef, (String, Vec<String>)>,
+    ) -> Self {
+        for (target, (uid, fields)) in narrowed {
+            self.tokens.insert(target.clone(), hash(&format!("{}/{generation}/{uid}/{fields:?}", self.operation)));
+            self.narrowed.insert(target, fields);
+        }
+        self
+    }
+
+    /// Cluster-scoped objects first: they destroy the most, and the list may be cut.
+    fn objects(&self) -> impl Iterator<Item = &ObjectRef> {
+        let mut objects = Vec::from_iter(self.tokens.keys());
+        objects.sort_by_key(|it| (!self.narrowed.contains_key(*it), !it.namespace.is_empty()));
+        objects.into_iter()
     }
 
     fn token_list(&self) -> String {
@@ -58,15 +144,21 @@ impl DeletionRequest {
     /// The operation and the objects, as a sentence.
     #[must_use]
     pub fn describe(&self) -> String {
-        // Cluster-scoped objects first: they destroy the most, and the list may be cut.
-        let mut objects = Vec::from_iter(self.tokens.keys());
-        objects.sort_by_key(|it| !it.namespace.is_empty());
-        let mut text = format!("the {} would delete ", self.operation);
-        for (index, object) in objects.iter().enumerate() {
+        let mut text = format!("the {} would ", self.operation);
+        for (index, object) in self.objects().enumerate() {
             if text.len() > LISTED_BYTES {
-                return format!("{text} and {} more", objects.len() - index);
+                return format!("{text} and {} more", self.tokens.len() - index);
             }
-            text += &format!("{}{object}", if index == 0 { "" } else { ", " });
+            text += if index == 0 { "" } else { ", " };
+            match self.narrowed.get(object) {
+                Some(fields) => {
+                    let (shown, rest) = fields.split_at(fields.len().min(FIELDS_SHOWN));
+                    let more = if rest.is_empty() { String::new() } else { format!(" and {} more fields", rest.len()) };
+                    text += &format!("drop {}{more} from the schema and all objects of {object}", shown.join(", "));
+                }
+                None if index == self.narrowed.len() => text += &format!("delete {object}"),
+                None => text += &object.to_string(),
+            }
         }
         text
     }

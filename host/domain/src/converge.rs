@@ -29,7 +29,7 @@ mod task;
 mod unknown;
 mod work;
 
-pub(crate) use decision::SWITCHED_OFF;
+use decision::SWITCHED_OFF;
 use decision::{Decision, Verdict};
 use graph::Tier;
 pub use graph::{Cycle, Graph, ModuleId};
@@ -327,6 +327,8 @@ impl Scheduler {
     fn apply_wishes(&mut self) {
         let mut switched = false;
         for (id, DesiredState { enabled, desired }) in std::mem::take(&mut self.wishes) {
+            let was_off = self.modules.get(id.0).is_some_and(|it| it.switch == Some(false));
+            let is_off = enabled == Some(false) && id != ModuleId::GLOBAL;
             if let Some(module) = self.modules.get_mut(id.0) {
                 switched |= std::mem::replace(&mut module.switch, enabled) != enabled;
                 if std::mem::replace(&mut module.settings, desired.settings.clone()) != desired.settings {
@@ -336,14 +338,12 @@ impl Scheduler {
             // The module knows what that means for it, and asks for a turn.
             self.tell(id, Event::Observed(desired));
             // That needs no decision, and the webhooks of the module may keep one from being made.
-            if enabled == Some(false) && id != ModuleId::GLOBAL {
+            if is_off || was_off {
+                self.tell(id, Event::SwitchedOff(is_off));
+            }
+            if is_off {
                 self.set_verdict(id, Verdict::Disabled(vec![SWITCHED_OFF.to_owned()]));
-            } else if self
-                .modules
-                .get(id.0)
-                .and_then(|it| it.verdict.against())
-                .is_some_and(|why| *why == [SWITCHED_OFF])
-            {
+            } else if was_off && self.modules.get(id.0).is_some_and(|it| it.verdict.against().is_some()) {
                 self.set_verdict(
                     id,
                     Verdict::Disabled(vec!["it was disabled, and the next converge evaluates it again".to_owned()]),

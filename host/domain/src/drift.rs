@@ -79,6 +79,115 @@ impl DriftPolicy {
     }
 }
 
+/// Internal. The result of a drift check.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DriftReport {
+    /// How many objects are missing.
+    pub missing: u32,
+    /// The objects that differ from the release.
+    pub edits: Vec<ObjectEdit>,
+}
+
+/// Internal. How a live object differs from the release.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObjectEdit {
+    /// The object.
+    pub target: ObjectRef,
+    /// The paths of the fields.
+    pub fields: Vec<String>,
+    /// The [`fingerprint`] of the live object. A later edit is not undone before the templates have seen it.
+    pub fingerprint: u64,
+    /// Whether it can be undone.
+    pub state: EditState,
+}
+
+/// Internal. Whether an edit can be undone.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum EditState {
+    /// It can.
+    Correctable,
+    /// See [`would_delete_data`].
+    WouldDeleteData,
+    /// The API server refuses the release's object, with this reason.
+    Rejected(String),
+}
+
+/// Internal. The result of a drift correction.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Correction {
+    /// These objects were corrected. The others changed again meanwhile.
+    Applied(Vec<ObjectRef>),
+    /// Nothing was written, because the templates now render other objects, for example from an edited Secret.
+    RenderChanged,
+}
+
+/// Internal. The rule that leaves the replica count to whoever set it through the `scale` subresource.
+#[doc(hidden)]
+#[must_use]
+pub fn scale_rule(target: &ObjectRef, live: &Value) -> Option<Rule> {
+    let mut managers = live["metadata"]["managedFields"].as_array()?.iter();
+    managers.any(|it| it["subresource"] == "scale" && it["fieldsV1"]["f:spec"]["f:replicas"].is_object()).then(|| {
+        Rule {
+            object: format!("{}/{}", qualified_kind(target), target.name),
+            field: ".spec.replicas".to_owned(),
+            settlement: Settlement::Yield,
+        }
+    })
+}
+
+/// Internal. The result of a dry-run apply, with the live value wherever `expected` sets none. Such a value comes from a
+/// default or a mutating webhook, which may give another one each time.
+#[doc(hidden)]
+#[must_use]
+pub fn without_unset_fields(expected: &Value, live: &Value, mut applied: Value) -> Value {
+    let mut expected = expected.clone();
+    if expected["kind"] == "Secret"
+        && let Some(Value::Object(plain)) = expected.get("stringData").cloned()
+    {
+        let mut data = expected["data"].as_object().cloned().unwrap_or_default();
+        data.extend(plain);
+        expected["data"] = data.into();
+    }
+    keep_live_values(&expected, live, &mut applied);
+    applied
+}
+
+fn keep_live_values(expected: &Value, live: &Value, applied: &mut Value) {
+    match applied {
+        Value::Object(fields) => fields.retain(|key, value| {
+            if expected[key].is_null() && !(value.is_object() && live[key].is_object()) {
+                value.clone_from(&live[key]);
+                return !value.is_null();
+            }
+            keep_live_values(&expected[key], &live[key], value);
+            true
+        }),
+        Value::Array(items) => {
+            let count = items.len();
+            for (index, item) in items.iter_mut().enumerate() {
+                let [expected, live] = [expected, live].map(|list| {
+                    let list = list.as_array()?;
+                    match item.get("name") {
+                        Some(name) => list.iter().find(|it| it["name"] == *name),
+                        None => list.get(index).filter(|_| list.len() == count),
+                    }
+                });
+                match (expected, live) {
+                    (Some(expected), Some(live)) => keep_live_values(expected, live, item),
+                    // For example an injected container.
+                    (None, Some(live)) if item.get("name").is_some() => item.clone_from(live),
+                    _ => {}
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
 /// What the live object is compared with. `None` for an object that the release does not keep up to date.
 #[must_use]
 pub fn expected(ReleaseObject { target, object, .. }: &ReleaseObject) -> Option<Value> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::event::Answer;
+use crate::drift::ObjectEdit;
+use crate::event::{Answer, Failure};
 use crate::hook::Trigger;
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
@@ -120,6 +121,25 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
+    /// Internal. Render again, and undo these edits if the result still equals the deployed revision.
+    #[doc(hidden)]
+    CorrectDrift {
+        /// To be given back.
+        ticket: Ticket,
+        /// What the check before found.
+        edits: Vec<ObjectEdit>,
+    },
+    /// Internal. Remove the approval of a deletion from the object, unless it is another one by now.
+    #[doc(hidden)]
+    ClearApproval {
+        /// To be given back.
+        ticket: Ticket,
+        /// The ID of the approval.
+        id: String,
+    },
+    /// Internal. Log a warning and write an Event. Not answered.
+    #[doc(hidden)]
+    Warn(Failure),
     /// Delete the objects of the release and wait until they are observed gone.
     Uninstall {
         /// To be given back.
@@ -214,6 +234,8 @@ impl Effect {
             | Self::Render { ticket, .. }
             | Self::Apply { ticket, .. }
             | Self::CheckDrift { ticket }
+            | Self::CorrectDrift { ticket, .. }
+            | Self::ClearApproval { ticket, .. }
             | Self::PinRollback { ticket }
             | Self::Rollback { ticket, .. }
             | Self::SettleRollback { ticket, .. }
@@ -226,7 +248,7 @@ impl Effect {
             | Self::EnsureCrds { ticket }
             | Self::SetWebhooks { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
-            Self::Signal(_) | Self::Cancel { .. } | Self::WriteStatus(_) => None,
+            Self::Signal(_) | Self::Warn(_) | Self::Cancel { .. } | Self::WriteStatus(_) => None,
         }
     }
 }

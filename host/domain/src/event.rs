@@ -3,12 +3,16 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::approval::PendingDecision;
+use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage};
+use crate::input::ApplicationInput;
 use crate::pipeline::{DeletionStep, Turn};
 use crate::queue::Ticket;
 use crate::release::tracking::Tracking;
 use crate::resources::ResourceRequest;
+use crate::status::StatusCondition;
 
 /// What the `Application` object says.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -100,6 +104,18 @@ pub struct RefusedRequest {
 pub enum Event {
     /// The `Application` appeared or changed.
     Observed(Desired),
+    /// Internal. The same, with the whole spec and all requests.
+    #[doc(hidden)]
+    Input(Box<ApplicationInput>),
+    /// Internal. The conditions that describe the package: its signature, and the parts that are ignored.
+    #[doc(hidden)]
+    PackageConditions(Vec<StatusCondition>),
+    /// Internal. Whether the ModuleConfig of a module disables it by name. The requirements that follow act on it.
+    #[doc(hidden)]
+    SwitchedOff(bool),
+    /// Internal. The application is being deleted together with its namespace.
+    #[doc(hidden)]
+    NamespaceTerminating,
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.
@@ -172,6 +188,18 @@ pub enum Answer {
     Rendered(Rendered),
     /// The objects were looked up; how many are missing.
     Missing(u32),
+    /// Internal. The objects were compared with the release.
+    #[doc(hidden)]
+    Drifted(DriftReport),
+    /// Internal. The result of a drift correction.
+    #[doc(hidden)]
+    Corrected(Correction),
+    /// Internal. Nothing was done, because a person has to approve it first.
+    #[doc(hidden)]
+    NeedsApproval(Box<PendingDecision>),
+    /// Internal. A used approval was removed, or will be by a later attempt.
+    #[doc(hidden)]
+    ApprovalCleared,
     /// The revision that [`crate::effect::Effect::PinRollback`] found.
     Revision(u32),
     /// This step of a suspension is written down.
@@ -184,6 +212,35 @@ pub enum Answer {
     Cancelled,
     /// It failed.
     Failed(Failure),
+}
+
+impl From<Failure> for Answer {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+impl Answer {
+    /// Internal. Why the effect was not done, unless it was done or cancelled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn failure(&self) -> Option<&Failure> {
+        match self {
+            Self::Failed(failure) | Self::Refused(failure) => Some(failure),
+            Self::NeedsApproval(pending) => Some(&pending.failure),
+            _ => None,
+        }
+    }
+
+    /// Internal. See [`Self::failure`].
+    #[doc(hidden)]
+    pub fn failure_mut(&mut self) -> Option<&mut Failure> {
+        match self {
+            Self::Failed(failure) | Self::Refused(failure) => Some(failure),
+            Self::NeedsApproval(pending) => Some(&mut pending.failure),
+            _ => None,
+        }
+    }
 }
 
 /// What is known of a loaded package.

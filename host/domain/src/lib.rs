@@ -23,10 +23,14 @@ pub mod event;
 pub mod external;
 #[cfg(test)]
 mod fixtures;
+#[doc(hidden)]
+pub mod gate;
 pub mod grant;
 pub mod health;
 pub mod hook;
 pub mod identity;
+#[doc(hidden)]
+pub mod input;
 pub mod leftovers;
 pub mod limits;
 pub mod metrics;

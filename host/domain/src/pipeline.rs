@@ -14,19 +14,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::approval::PendingSubject;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Desired, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
+use crate::input::{ApplicationInput, ApplicationOptions, Intent, Retention};
 use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::release::tracking::Tracking;
-use crate::status::{Facts, Probe, Status};
+use crate::status::{Facts, Probe, Status, StatusCondition};
 
 mod acts;
 mod answers;
 mod approval;
 mod drift;
+mod drift_correction;
 mod freeze;
 mod hooks;
 pub mod inspect;
@@ -34,6 +37,7 @@ mod operations;
 mod readiness;
 mod rollout;
 mod task;
+mod terminating;
 #[cfg(test)]
 mod tests;
 mod tracked;
@@ -79,7 +83,18 @@ impl Default for Intervals {
 pub struct App {
     id: ApplicationId,
     intervals: Intervals,
-    desired: Tracked<Option<Desired>>,
+    desired: Tracked<Option<Arc<Desired>>>,
+    options: Arc<ApplicationOptions>,
+    /// Set if the object is deleted and its release stays.
+    retention: Option<Retention>,
+    /// What the last effect that needed approval asked for.
+    pending: Option<Box<PendingSubject>>,
+    /// The ID of a deletion approval that has served its purpose and is removed next.
+    used_approval: Option<String>,
+    package_conditions: Tracked<Vec<StatusCondition>>,
+    /// The ModuleConfig of this module has `enabled: false`.
+    is_switched_off: bool,
+    is_namespace_terminating: bool,
     loaded: Tracked<Option<Loaded>>,
     candidate: Option<Loaded>,
     unmet: Tracked<Option<Vec<String>>>,
@@ -107,6 +122,7 @@ pub struct App {
     values_loop: u32,
     next_drift: Option<Time>,
     drift_alerts: drift::Alerts,
+    corrections: drift_correction::Corrections,
     finished: bool,
     facts: Tracked<Facts>,
     cause: Cause,
@@ -134,7 +150,14 @@ pub struct App {
 pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     let mut out = Vec::new();
     match event {
-        Event::Observed(desired) => app.observed(desired, now, &mut out),
+        Event::Observed(desired) => app.observed(desired.into(), now, &mut out),
+        Event::Input(input) => app.observed(*input, now, &mut out),
+        Event::PackageConditions(conditions) => *app.package_conditions = conditions,
+        Event::SwitchedOff(is_off) => {
+            app.is_switched_off = is_off;
+            return (app, out);
+        }
+        Event::NamespaceTerminating => app.is_namespace_terminating = true,
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
         Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
@@ -187,6 +210,13 @@ impl App {
             id,
             intervals,
             desired: Tracked::default(),
+            options: Arc::default(),
+            retention: None,
+            pending: None,
+            used_approval: None,
+            package_conditions: Tracked::default(),
+            is_switched_off: false,
+            is_namespace_terminating: false,
             loaded: Tracked::default(),
             candidate: None,
             unmet: Tracked::default(),
@@ -207,6 +237,7 @@ impl App {
             values_loop: 0,
             next_drift: None,
             drift_alerts: drift::Alerts::default(),
+            corrections: drift_correction::Corrections::default(),
             finished: false,
             facts: Tracked::default(),
             cause: Cause::Scheduled,
@@ -273,7 +304,21 @@ impl App {
     /// What users see.
     #[must_use]
     pub fn status(&self) -> Status {
-        crate::status::of(self)
+        let mut status = crate::status::of(self);
+        status.conditions.extend_from_slice(&self.package_conditions);
+        status
+    }
+
+    /// Internal. What the effects of the last step are performed with.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn intent(&self) -> Intent {
+        Intent {
+            desired: Option::clone(&self.desired).unwrap_or_default(),
+            options: Arc::clone(&self.options),
+            is_removal_explicit: self.is_removal_explicit(),
+            retention: self.retention,
+        }
     }
 
     /// When [`Event::Tick`] is wanted, if nothing happens before.
@@ -300,7 +345,7 @@ impl App {
     /// What the `Application` said last.
     #[must_use]
     pub fn desired(&self) -> Option<&Desired> {
-        self.desired.as_ref()
+        self.desired.as_deref()
     }
 
     pub(crate) fn unmet(&self) -> &[String] {
@@ -332,6 +377,7 @@ impl App {
             self.unmet.take_touched(),
             self.paused.take_touched(),
             self.turns.take_touched(),
+            self.package_conditions.take_touched(),
         ];
         if !touched.contains(&true) {
             return;
@@ -375,10 +421,14 @@ impl App {
         }
     }
 
-    fn observed(&mut self, desired: Desired, now: Time, out: &mut Vec<Effect>) {
-        let old = self.desired.replace(desired);
-        let Some(new) = self.desired.as_ref().cloned() else { return };
-        self.facts.observed(old.as_ref(), &new);
+    fn observed(&mut self, input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
+        let new = Arc::new(input.desired);
+        let old = self.desired.replace(Arc::clone(&new));
+        self.options = Arc::new(input.options);
+        if self.options.drift.is_none() {
+            self.facts.edited.clear();
+        }
+        self.facts.observed(old.as_deref(), &new);
         if old.is_none() {
             self.facts.taken_over(&new.recorded);
             self.suspension = new.recorded.suspension_step;
@@ -418,6 +468,7 @@ impl App {
         };
         if old.retry != new.retry || old.generation != new.generation {
             self.recheck_at = Some(now);
+            self.corrections.reset();
         }
         if old.version != new.version {
             self.begin_update(Cause::UpdateStarted, now, out);
@@ -495,6 +546,13 @@ impl App {
     }
 
     fn answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+        let answer = match answer {
+            Answer::NeedsApproval(pending) => {
+                self.pending = Some(Box::new(pending.subject));
+                Answer::Failed(pending.failure)
+            }
+            answer => answer,
+        };
         if self.lifecycle.head().is_some_and(|head| head.running == Some(ticket)) {
             self.lifecycle_answered(answer, now, out);
             return;

@@ -33,6 +33,8 @@ mod order;
 mod output;
 mod removal;
 pub mod rendering;
+#[doc(hidden)]
+pub mod schema_fields;
 pub mod stale;
 mod status;
 #[cfg(test)]

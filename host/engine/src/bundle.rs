@@ -267,6 +267,12 @@ pub trait Bundles: Send + Sync {
         None
     }
 
+    /// Internal. Checks a version against the signatures that are required now, without changing [`Self::verification`].
+    #[doc(hidden)]
+    fn verify<'a>(&'a self, _package: &'a str, _version: &'a str) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Whether other signatures are required now than when a bundle was last fetched.
     fn is_verification_outdated(&self) -> bool {
         false

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use barbless_domain::effect::{Cause, Effect};
 use barbless_domain::event::{Answer, Desired, Event, Failure};
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::pipeline::{self, App};
+use barbless_domain::input::{ApplicationInput, Intent};
+use barbless_domain::pipeline::{self, App, DeletionStep};
 use barbless_domain::queue::{Moments, Ticket, Time};
 use barbless_domain::status::Status;
 use futures::future::BoxFuture;
@@ -31,8 +32,10 @@ pub(crate) mod crds;
 mod delete_hooks;
 mod drift;
 pub mod dry_run;
+mod executor;
 pub mod external;
 mod filter_retries;
+mod gate;
 mod generated;
 pub mod health;
 mod hooks;
@@ -51,6 +54,7 @@ pub mod permissions;
 mod policy;
 pub mod records;
 mod release;
+mod removal;
 mod render;
 pub mod report;
 mod requests;
@@ -77,6 +81,9 @@ pub use seed::Seed;
 const EVENTS: usize = 1024;
 /// Longest sleep without looking at the clock: the clock of the machine may jump.
 const SLEEP_MAX: Duration = Duration::from_secs(30);
+
+/// Pause after the object of an application could not be read.
+const INPUT_RETRY: Duration = Duration::from_secs(1);
 
 /// A running application.
 #[derive(Debug, Clone)]
@@ -189,9 +196,9 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
     let busy = Arc::new(told.clone().drop_guard());
     let writer = Arc::clone(&busy);
     // Both futures are made inside their tasks: one that is moved in, or that takes `self`, is stored twice.
-    let written = Arc::clone(&context);
+    let (written, watched) = (Arc::clone(&context), shown.clone());
     tokio::spawn(async move {
-        report::write_statuses(written, statuses).await;
+        report::write_statuses(written, watched, statuses).await;
         drop(writer);
     });
     let (stop, drain) = (CancellationToken::new(), CancellationToken::new());
@@ -214,16 +221,17 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
 }
 
 /// Removes the webhooks and the release of a module whose package is gone. No hook of any kind runs.
-pub async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
+pub async fn purge_module(services: Arc<Services>, instance: Instance) -> Result<(), Answer> {
     let (events, _) = inbox::channel(1);
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
     // Even while the removal waits: nothing answers them any more.
     webhooks::unregister(&context).await?;
-    Box::pin(approval::check_removal(&context, true)).await?;
-    match Box::pin(release::uninstall(&context, true, &CancellationToken::new())).await {
-        Answer::Failed(failure) => Err(failure),
-        _ => Ok(()),
-    }
+    Box::pin(removal::uninstall(&context, &Intent::default(), true, &CancellationToken::new())).await
+}
+
+/// The failure that an unsuccessful answer stands for.
+pub fn into_failure(answer: &Answer) -> Failure {
+    answer.failure().cloned().unwrap_or_else(|| Failure::new("Interrupted", "it was interrupted"))
 }
 
 /// What performers of effects work with.
@@ -322,11 +330,23 @@ impl Driver {
                     self.step(Event::PlatformChanged);
                 }
             }
+            let event = match event {
+                Event::Observed(desired) => {
+                    match self.stop.run_until_cancelled(Box::pin(complete_input(&self.context, desired))).await {
+                        Some(input) => Event::Input(Box::new(input)),
+                        None => break,
+                    }
+                }
+                event => event,
+            };
             match &event {
                 Event::Answered(ticket, _) => {
                     self.flying.remove(ticket);
                 }
-                Event::Observed(desired) => Box::pin(self.remember(desired)).await,
+                // No status of this process may take back the step of a deletion that an earlier one began.
+                Event::Input(input) if input.desired.deleting && self.state.read(|app| app.desired().is_none()) => {
+                    *self.context.instance.deletion_step.lock().await = input.desired.deletion_step;
+                }
                 _ => {}
             }
             self.step(event);
@@ -368,28 +388,16 @@ impl Driver {
         unmet
     }
 
-    /// Keeps what performers of effects need to know of the object.
-    async fn remember(&self, desired: &Desired) {
-        self.context.instance.data().wanted = desired.settings.clone();
-        self.context.instance.data().wanted_version = Some(desired.version.clone());
-        self.context.instance.data().take_over = desired.take_over;
-        self.context.instance.data().field_conflicts.clone_from(&desired.field_conflicts);
-        self.context.instance.data().uninstalling = desired.deleting || desired.recorded.suspension_step.is_some();
-        self.context.instance.data().resource_requests.clone_from(&desired.resource_requests);
-        // A deletion that an earlier process began: no status of this one may take its step back. Nothing was written
-        // yet, so nobody else holds the lock.
-        let is_first = self.state.read(|app| app.desired().is_none());
-        if is_first && desired.deleting {
-            *self.context.instance.deletion_step.lock().await = desired.deletion_step;
-        }
-    }
-
     fn report_missing_package(&self) {
         let Some(why) = self.state.read(|app| app.deleted_without_package().cloned()) else { return };
         let message = format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
+        self.warn(Failure::new("DeleteHooksNotRun", message));
+    }
+
+    fn warn(&self, warning: Failure) {
         let (context, busy) = (Arc::clone(&self.context), Arc::clone(&self.busy));
         tokio::spawn(async move {
-            report::warn(&context, Failure::new("DeleteHooksNotRun", message)).await;
+            report::warn(&context, warning).await;
             drop(busy);
         });
     }
@@ -407,13 +415,18 @@ impl Driver {
                     scheduler(signal);
                 }
             }
+            Effect::Warn(warning) => self.warn(warning),
             Effect::WriteStatus(status) => {
                 self.context.notice(Notice::Status(status.clone()));
                 self.status.send_replace(Some(*status));
             }
             effect => {
                 let Some(ticket) = effect.ticket() else { return };
-                self.state.read(|app| self.context.instance.approval.observe(app));
+                // Hooks of other queues run beside a step of the lifecycle, whose input must not change under it.
+                if !matches!(effect, Effect::RunHook { .. } | Effect::SetWebhooks { .. }) {
+                    let intent = self.state.read(App::intent);
+                    self.context.instance.data().intent = intent;
+                }
                 if matches!(effect, Effect::Uninstall { .. }) {
                     self.report_missing_package();
                 }
@@ -428,6 +441,23 @@ impl Driver {
     }
 }
 
+/// Adds to [`Event::Observed`] the options that it has no fields for. Each of them changes [`Desired::retry`] or matters only
+/// in a deletion. It waits for the API server: acting without them could repeat a rotation or delete a kept release.
+async fn complete_input(context: &Context, desired: Desired) -> ApplicationInput {
+    if desired.retry.is_empty() && !desired.deleting {
+        return desired.into();
+    }
+    loop {
+        match context.services.cluster.live_input(&context.instance.id).await {
+            Ok(live) => return ApplicationInput { desired, ..live },
+            Err(error) => {
+                tracing::warn!(application = %context.instance.id, error = error.chain(), "cannot read its annotations yet")
+            }
+        }
+        tokio::time::sleep(INPUT_RETRY).await;
+    }
+}
+
 /// Performs an effect and sends its answer, whatever happens.
 async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Stop, _busy: Arc<DropGuard>) {
     let what = words(&effect);
@@ -437,7 +467,9 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
             | Effect::PersistDeletion { .. }
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }
+            | Effect::ClearApproval { .. }
     );
+    let describes_package = matches!(effect, Effect::Deploy { .. } | Effect::Adopt { .. } | Effect::Load { .. });
     if shown {
         context.notice(Notice::Began { what: what.clone() });
     }
@@ -446,34 +478,39 @@ async fn answer(context: Arc<Context>, effect: Effect, ticket: Ticket, stop: Sto
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let is_probe = hooks::is_readiness_probe(&context, &effect);
     let begun = Instant::now();
-    let work = tokio::spawn(act_if_approved(Arc::clone(&context), effect, stop).in_current_span());
+    let work = tokio::spawn(act(Arc::clone(&context), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %context.instance.id, %error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
     });
     if shown {
-        let (mut text, failed) = match &answer {
-            Answer::Failed(it) | Answer::Refused(it) => (format!("[{}] {}", it.reason, it.message), true),
-            Answer::Cancelled => ("cancelled".to_owned(), false),
-            other => (outcome(other), false),
+        let (mut text, failed) = match (&answer, answer.failure()) {
+            (_, Some(it)) => (format!("[{}] {}", it.reason, it.message), true),
+            (Answer::Cancelled, _) => ("cancelled".to_owned(), false),
+            (other, _) => (outcome(other), false),
         };
         context.instance.redactor.redact(&mut text);
         context.instance.data().steps.push(&what, elapsed_ms(begun), &text, failed);
     }
-    match &answer {
+    match (&answer, answer.failure()) {
         // Not being ready is a state, which the status reports.
-        Answer::Failed(_) if is_probe => {}
-        Answer::Failed(failure) | Answer::Refused(failure) => {
+        (Answer::Failed(_), _) if is_probe => {}
+        (_, Some(failure)) => {
             crate::spans::fail(&tracing::Span::current(), &failure.reason);
             context.notice(Notice::Failed { what, failure: failure.clone() });
         }
-        Answer::Cancelled => context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: "cancelled".into() }),
-        other if shown => {
+        (Answer::Cancelled, _) => {
+            context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: "cancelled".into() })
+        }
+        (other, _) if shown => {
             context.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: outcome(other) });
         }
         _ => {}
     }
-    if prepares && matches!(answer, Answer::Failed(_)) {
+    if describes_package {
+        let _ = context.events.send(Event::PackageConditions(report::package_conditions(&context))).await;
+    }
+    if prepares && answer.failure().is_some() {
         token.run_until_cancelled(Box::pin(health::watch_deployed(&context))).await;
     }
     // Taken before the answer: after it, other bindings may have taken the place of these.
@@ -488,31 +525,27 @@ fn elapsed_ms(begun: Instant) -> u64 {
     u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
-async fn act_if_approved(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
-    match effect {
-        // The most frequent effect, and a large one to clone.
-        Effect::RunHook { .. } => act(context, effect, stop).await,
-        _ => approval::guard(&context, &effect, act(Arc::clone(&context), effect.clone(), stop)).await,
-    }
-}
-
 /// Each effect is a future of its own on the heap: together they would be a very large one.
 async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
     fn boxed(future: impl Future<Output = Answer> + Send + 'static) -> BoxFuture<'static, Answer> {
         Box::pin(future)
     }
-    fn done(result: Result<(), Failure>) -> Answer {
-        result.map_or_else(Answer::Failed, |()| Answer::Done)
+    fn done(result: Result<(), impl Into<Answer>>) -> Answer {
+        result.map_or_else(Into::into, |()| Answer::Done)
     }
+    let intent = context.instance.intent();
     // These only read, or write with a precondition, so they can be dropped at any point: a registry that hangs does not hold up a newer wish.
-    let droppable = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. });
+    let droppable = matches!(
+        effect,
+        Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. } | Effect::CorrectDrift { .. }
+    );
     let dropped = droppable.then(|| stop.token.clone());
     let work = match effect {
         Effect::Deploy { version, .. } => boxed(async move {
             terminating::mark_unavailable_package(&context, done(package::deploy(&context, &version).await)).await
         }),
         Effect::Load { version, .. } => boxed(async move {
-            let answer = package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded);
+            let answer = package::load(&context, &version).await.map_or_else(|answer| answer, Answer::Loaded);
             terminating::mark_unavailable_package(&context, answer).await
         }),
         Effect::Adopt { .. } => return done(package::adopt(&context)),
@@ -525,45 +558,56 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
         Effect::RunHook { hook, trigger, attempt, .. } => boxed(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
             let answer = hooks::run(&context, &hook, trigger, attempt, &stop).await;
-            if deletes {
-                Box::pin(terminating::tolerate_hook_failure(&context, &hook, attempt, answer)).await
-            } else {
-                answer
+            if deletes && answer.failure().is_some() {
+                Box::pin(terminating::report(&context)).await;
             }
+            answer
         }),
         // Whether objects are taken over, and what is done about fields of others, is for the plan to use.
         Effect::Render { maintenance, take_over, .. } => boxed(async move {
             let rendered = release::render(&context, maintenance, take_over).await;
             rendered.map_or_else(Answer::Failed, Answer::Rendered)
         }),
-        Effect::Apply { take_over, field_conflicts, .. } => boxed(async move {
-            let decisions = release::Decisions { take_over, field_conflicts: &field_conflicts };
-            release::apply(&context, decisions, &stop.token).await
-        }),
+        Effect::Apply { .. } => boxed(async move { done(release::apply(&context, &intent, &stop.token).await) }),
         Effect::CheckDrift { .. } => {
-            boxed(async move { drift::check(&context).await.map_or_else(Answer::Failed, Answer::Missing) })
+            boxed(async move { drift::check(&context, &intent).await.map_or_else(Answer::Failed, Answer::Drifted) })
         }
+        Effect::CorrectDrift { edits, .. } => boxed(async move {
+            drift::correct(&context, &intent, &edits).await.map_or_else(|answer| answer, Answer::Corrected)
+        }),
+        Effect::ClearApproval { id, .. } => boxed(async move {
+            approval::clear(&context, &id).await;
+            Answer::ApprovalCleared
+        }),
         Effect::PinRollback { .. } => {
             boxed(async move { requests::pin_rollback(&context).await.unwrap_or_else(Answer::Failed) })
         }
-        Effect::Rollback { revision, field_conflicts, .. } => {
-            boxed(async move { requests::roll_back(&context, revision, &field_conflicts, &stop.token).await })
+        Effect::Rollback { revision, .. } => {
+            boxed(async move { requests::roll_back(&context, &intent, revision, &stop.token).await })
         }
         Effect::SettleRollback { revision, .. } => {
             boxed(async move { done(requests::settle_rollback(&context, revision).await) })
         }
         Effect::Uninstall { skip_hooks, .. } => {
-            boxed(async move { release::uninstall(&context, skip_hooks, &stop.token).await })
+            boxed(async move { done(removal::uninstall(&context, &intent, skip_hooks, &stop.token).await) })
         }
         Effect::Purge { .. } => boxed(async move { done(release::purge(&context).await) }),
         Effect::Undeploy { .. } => boxed(async move { done(package::undeploy(&context).await) }),
         Effect::PersistDeletion { step, .. } => {
             boxed(async move { done(report::persist_deletion(&context, step).await) })
         }
-        Effect::PersistSuspension { step, .. } => {
-            boxed(async move { report::persist_suspension(&context, step).await })
+        Effect::PersistSuspension { step, .. } => boxed(async move {
+            let skips_hooks = context.instance.id.is_module() && intent.desired.skip_delete_hooks;
+            if step == Some(DeletionStep::BeforeHooks)
+                && let Err(answer) = Box::pin(removal::check_data_loss(&context, &intent, skips_hooks)).await
+            {
+                return answer;
+            }
+            report::persist_suspension(&context, step).await
+        }),
+        Effect::RemoveFinalizer { .. } => {
+            boxed(async move { done(removal::remove_finalizer(&context, &intent).await) })
         }
-        Effect::RemoveFinalizer { .. } => boxed(async move { done(report::remove_finalizer(&context).await) }),
         Effect::CheckEnabled { platform, .. } => boxed(async move {
             package::check_enabled(&context, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
         }),
@@ -574,7 +618,11 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
             set.map_or_else(Answer::Failed, |()| Answer::Registered(registered))
         }),
         // The loop does these itself.
-        Effect::CheckRequirements { .. } | Effect::Signal(_) | Effect::Cancel { .. } | Effect::WriteStatus(_) => {
+        Effect::CheckRequirements { .. }
+        | Effect::Warn(_)
+        | Effect::Signal(_)
+        | Effect::Cancel { .. }
+        | Effect::WriteStatus(_) => {
             return Answer::Done;
         }
     };
@@ -598,6 +646,9 @@ fn words(effect: &Effect) -> String {
         Effect::Render { .. } => "render templates".to_owned(),
         Effect::Apply { .. } => "apply objects".to_owned(),
         Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
+        Effect::CorrectDrift { .. } => "correct edited objects".to_owned(),
+        Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
+        Effect::Warn(_) => "write a warning".to_owned(),
         Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
         Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
         Effect::SettleRollback { .. } => "clear the rollback request".to_owned(),

@@ -203,6 +203,7 @@ impl Redactor {
     pub(crate) fn redact_event(&self, event: &mut Event) {
         match event {
             Event::Answered(_, Answer::Failed(failure) | Answer::Refused(failure)) => self.redact_failure(failure),
+            Event::Answered(_, Answer::NeedsApproval(pending)) => self.redact_failure(&mut pending.failure),
             Event::Answered(_, Answer::Requirements(lines)) => lines.iter_mut().for_each(|line| self.redact(line)),
             Event::BindingState { problem: Some(text), .. } => self.redact(text),
             Event::Health(health) => {
@@ -210,7 +211,8 @@ impl Redactor {
                 self.redact(&mut health.message);
                 health.resources.iter_mut().for_each(|resource| self.redact(&mut resource.message));
             }
-            Event::Observed(desired) => {
+            Event::Input(input) => {
+                let desired = &mut input.desired;
                 self.add_settings(&desired.settings, None);
                 desired.refused.iter_mut().for_each(|refused| self.redact_failure(&mut refused.failure));
             }

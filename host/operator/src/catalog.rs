@@ -325,6 +325,16 @@ impl Bundles for OfPackage {
         })
     }
 
+    fn verify<'a>(&'a self, package: &'a str, version: &'a str) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let id = VersionId::new(self.repository.as_deref(), package, version)?;
+            if id.repository() == LOCAL || self.catalogue.remote_of(&id).await?.repository.verification.is_none() {
+                return Ok(());
+            }
+            self.catalogue.fetch_bundle(&id, &mut None).await.map(drop)
+        })
+    }
+
     fn registry(&self, namespace: &str) -> Option<Value> {
         self.remote()?.repository.for_templates(namespace)
     }

@@ -176,14 +176,16 @@ async fn foresee_with(
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
     let redactor = Arc::clone(&instance.redactor);
     let settings = Box::pin(reconciler::settings_from::resolve(&cluster, &instance, sources, &wish.settings)).await?;
-    let desired = Desired {
+    let mut input = Box::pin(cluster.live_input(&wish.id)).await?;
+    input.desired = Desired {
         generation: 1,
         version: wish.version.clone(),
         settings,
         maintenance: wish.maintenance,
         take_over: wish.take_over,
         resource_requests: wish.resource_requests.clone(),
-        ..Desired::default()
+        rollback_to: None,
+        ..input.desired
     };
     instance.auto_grant = auto_grant;
     instance.approval.policy = barbless_engine::reconciler::approval::Policy::Warn;
@@ -191,7 +193,7 @@ async fn foresee_with(
     // The same plan for the same input; the release itself will have a seed that nobody knows.
     instance.known_seed = Some(Seed::of(&instance.id));
     instance.moment = Some(wish.now);
-    let mut rehearsal = Box::pin(dry_run(services, instance, desired)).await;
+    let mut rehearsal = Box::pin(dry_run(services, instance, input)).await;
     // Without a run there is nothing to show but the failure.
     if rehearsal.planned.is_none() && rehearsal.runs.is_empty() {
         let mut failure = rehearsal.failure.take();
@@ -200,7 +202,7 @@ async fn foresee_with(
     }
     let foreseen = match &rehearsal.planned {
         Some(planned) => {
-            let rules = [wish.rules.as_slice(), &planned.restoring_rules].concat();
+            let rules = [wish.rules.as_slice(), &rehearsal.rules].concat();
             cluster.foresee_release(&planned.plan, &rules, wish.take_over).await?
         }
         None => Vec::new(),

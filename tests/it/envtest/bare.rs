@@ -1,6 +1,6 @@
 //! A control plane in which nothing happens by itself, but that owned objects go with their owners.
 
-use crate::envtest::{Process, Programs, Source, Supervisor, source};
+use super::envtest::{Process, Programs, Source, Supervisor, source};
 
 /// Such a control plane, as long as it is not dropped.
 pub(crate) struct Bare {

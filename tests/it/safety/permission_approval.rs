@@ -132,3 +132,32 @@ async fn as_requested_reports_wider_permissions_also_across_a_restart() {
         warns(&stage, "PermissionsWidened", "2.0.0 more than before: + read Secrets").await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_needs_the_approval_of_its_target_today() {
+    let stage = Stage::new().await;
+    require_approval(&stage);
+    stage.publish(&plain("shop", "1.0.0", &format!("permissions: [{READ}]")));
+    stage.publish(&plain("shop", "2.0.0", &format!("permissions: [{CREATE}]")));
+    let _operator = stage.operator(&[]).await;
+    stage.install("web", "shop", json!({})).await;
+    let first = approve(&stage, &awaits(&stage, "1.0.0").await).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let second = approve(&stage, &awaits(&stage, "2.0.0").await).await;
+    stage.shows("web", "version", json!("2.0.0")).await;
+    stage.ready("web").await;
+    for approval in [first, second] {
+        stage.request("DELETE", &approval, &json!({})).await.unwrap();
+    }
+    approve(&stage, &awaits(&stage, "2.0.0").await).await;
+    stage.ready("web").await;
+
+    stage
+        .cluster
+        .annotate_application(&stage.id("web"), barbless_domain::request::ROLLBACK_TO, Some("1"))
+        .await
+        .unwrap();
+    stage.until("web", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "AwaitingApproval").await;
+    assert_eq!(stage.config_map("web-config").await["data"]["version"], "2.0.0");
+}

@@ -46,6 +46,15 @@ pub struct ApplicationApprovalSpec {
     pub permissions: Vec<Permission>,
 }
 
+/// A loss of data that is not approved.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PendingDeletion {
+    /// Identifies the request, for `barbless approve --id`.
+    pub id: String,
+    /// The objects that would be deleted or lose fields, up to 100.
+    pub objects: Vec<String>,
+}
+
 /// A version whose permissions are not approved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PendingApproval {

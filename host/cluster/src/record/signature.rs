@@ -119,6 +119,13 @@ impl Record {
         self.signature != Signature::Invalid
     }
 
+    /// Internal. Whether it has a valid signature. Without a key, a record is authentic but not signed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_signed(&self) -> bool {
+        matches!(self.signature, Signature::Valid(_))
+    }
+
     /// Whether it claims to be the operator's work, and is not.
     #[must_use]
     pub fn is_forged(&self) -> bool {

@@ -1,7 +1,8 @@
-//! A suspended application or disabled module has no release records. One Secret holds what it needs to resume.
+//! A suspended application or disabled module has no release records, and neither has a deleted one that left a PVC. One
+//! Secret holds what they need to resume.
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, data_loss};
 use barbless_domain::values::Patches;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,6 +14,9 @@ use crate::error::Error;
 use crate::request::{Target, annotation, metadata};
 
 const KEY: &str = "barbless-release.json";
+const CLAIM: &str = "PersistentVolumeClaim";
+/// PVCs that own one Secret.
+const CLAIM_OWNERS_MAX: usize = 500;
 const SIGNATURE: &str = "packages.deckhouse.io/signature";
 
 /// What outlives the records of a suspended release.
@@ -29,6 +33,10 @@ pub struct SuspendedRelease {
     /// Its manifests, for templates that keep a value with `lookup`.
     #[serde(default)]
     pub manifests: Vec<Value>,
+    /// Internal. The package version of its last successful revision.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// Whether it lacks a valid signature.
     #[serde(skip)]
     pub is_forged: bool,
@@ -43,9 +51,14 @@ impl SuspendedRelease {
             identity: Record::identity_of(history)?,
             hook_values: Record::patches_of(history),
             manifests,
+            version: history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1.clone()),
             is_forged: false,
         })
     }
+}
+
+fn owner_reference(owner: &Value, api_version: &Value, kind: &Value) -> Value {
+    json!({"apiVersion": api_version, "kind": kind, "name": metadata(owner, "name"), "uid": metadata(owner, "uid")})
 }
 
 /// The name has the prefix of release records, which no package may write.
@@ -55,9 +68,9 @@ fn secret_ref(application: &ApplicationId) -> ObjectRef {
 }
 
 impl Cluster {
-    /// Saves the state of a release that is about to be uninstalled, unless its Application is being deleted. The Secret is
-    /// garbage collected with the Application. That of a module has no owner: a Module also goes when its folder is missing
-    /// by mistake, while the PVCs that need the passwords stay.
+    /// Saves the state of a release that is about to be uninstalled. Its PVCs own the Secret, and so does its Application
+    /// unless that is being deleted, so the Secret is garbage collected with the last of them. Without either, nothing is
+    /// saved. The Secret of a module has no owner: a Module also goes when its folder is missing by mistake.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -65,6 +78,63 @@ impl Cluster {
         &self,
         application: &ApplicationId,
         release: &SuspendedRelease,
+    ) -> Result<(), Error> {
+        self.save_release_state(application, release).await.map(drop)
+    }
+
+    /// Internal. As [`Self::save_suspended_release`]. Returns whether anything was saved.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn save_release_state(
+        &self,
+        application: &ApplicationId,
+        release: &SuspendedRelease,
+    ) -> Result<bool, Error> {
+        let mut owners = Vec::new();
+        if !application.is_module() {
+            let live =
+                self.get(&reference(application)).await?.filter(|it| metadata(it, "deletionTimestamp").is_none());
+            owners.extend(live.iter().map(|it| owner_reference(it, &it["apiVersion"], &it["kind"])));
+            match self.claims_in(application.namespace()).await? {
+                Some(claims) => {
+                    let own = claims.iter().filter(|it| {
+                        data_loss::is_claim_of(application, &release.manifests, &release.identity.claim_templates, it)
+                    });
+                    owners
+                        .extend(own.take(CLAIM_OWNERS_MAX).map(|it| owner_reference(it, &json!("v1"), &json!(CLAIM))));
+                }
+                // Any PVC may stay, so the Secret does too.
+                None if release.manifests.iter().any(|it| it["kind"] == CLAIM || it["kind"] == "StatefulSet") => {
+                    return self.write_release_state(application, release, &[]).await.map(|()| true);
+                }
+                None => {}
+            }
+            if owners.is_empty() {
+                return Ok(false);
+            }
+        }
+        self.write_release_state(application, release, &owners).await.map(|()| true)
+    }
+
+    /// Internal. Makes a saved state outlive its Application, whose release is kept.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn detach_release_state(&self, application: &ApplicationId) -> Result<(), Error> {
+        match self.suspended_release(application).await?.filter(|it| !it.is_forged) {
+            Some(release) => self.write_release_state(application, &release, &[]).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn write_release_state(
+        &self,
+        application: &ApplicationId,
+        release: &SuspendedRelease,
+        owners: &[Value],
     ) -> Result<(), Error> {
         let target = secret_ref(application);
         let mut secret = json!({
@@ -75,29 +145,22 @@ impl Cluster {
         if let Some(key) = self.record_key.get() {
             secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
         }
-        if !application.is_module() {
-            let owner = self.get(&reference(application)).await?;
-            let Some(owner) = owner.filter(|it| metadata(it, "deletionTimestamp").is_none()) else { return Ok(()) };
-            secret["metadata"]["ownerReferences"] = json!([{
-                "apiVersion": owner["apiVersion"], "kind": owner["kind"],
-                "name": application.name(), "uid": metadata(&owner, "uid"),
-            }]);
+        if !owners.is_empty() {
+            secret["metadata"]["ownerReferences"] = json!(owners);
         }
         let resource = self.resolve(&target.gvk).await?;
         self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
         Ok(())
     }
 
-    /// The saved state, unless it belongs to an earlier object of the same name. A restored Secret has no owner.
+    /// The saved state, unless all its owners are gone. A restored Secret has no owner.
     ///
     /// # Errors
     /// If the API server refuses or does not answer, or the Secret is damaged.
     pub async fn suspended_release(&self, application: &ApplicationId) -> Result<Option<SuspendedRelease>, Error> {
         let target = secret_ref(application);
         let Some(secret) = self.get(&target).await? else { return Ok(None) };
-        if let Some(uid) = secret.pointer("/metadata/ownerReferences/0/uid")
-            && self.get(&reference(application)).await?.is_none_or(|owner| owner["metadata"]["uid"] != *uid)
-        {
+        if !self.has_live_owner(application, &secret).await? {
             return Ok(None);
         }
         let (content, signature) = (&secret["data"][KEY], annotation(&secret, SIGNATURE).unwrap_or_default());
@@ -108,6 +171,16 @@ impl Cluster {
                 why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
             }
         })
+    }
+
+    async fn has_live_owner(&self, application: &ApplicationId, secret: &Value) -> Result<bool, Error> {
+        let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
+        if owners.is_empty() || self.get(&reference(application)).await?.as_ref().is_some_and(is_owner) {
+            return Ok(true);
+        }
+        Ok(owners.iter().any(|it| it["kind"] == CLAIM)
+            && self.claims_in(application.namespace()).await?.is_none_or(|claims| claims.iter().any(is_owner)))
     }
 
     pub(super) async fn sign_suspended_release(

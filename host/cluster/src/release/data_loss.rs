@@ -59,6 +59,11 @@ fn identify(live: &Value) -> Option<(ObjectRef, String)> {
 }
 
 impl Cluster {
+    /// The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
+    pub(crate) async fn claims_in(&self, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
+        Ok(Claims { cluster: self, by_namespace: BTreeMap::new() }.of(namespace).await?.map(<[Value]>::to_vec))
+    }
+
     /// The objects with data that a plan would delete, with their UIDs. Those in `also` count whatever their kind. Nothing is
     /// written.
     ///

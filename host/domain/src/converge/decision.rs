@@ -15,7 +15,7 @@ use crate::event::Failure;
 use crate::module::{Module, values_key};
 use crate::requirement::{AbsentModules, Platform};
 
-pub(crate) const SWITCHED_OFF: &str = "its ModuleConfig disables it";
+pub(super) const SWITCHED_OFF: &str = "its ModuleConfig disables it";
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Verdict {

@@ -17,6 +17,9 @@ impl Scheduler {
         }
         self.tell(id, Event::Observed(desired));
         if let Some(module) = module {
+            if module.switch == Some(false) {
+                self.tell(id, Event::SwitchedOff(true));
+            }
             self.tell(id, Event::Requirements(module.verdict.against().cloned().unwrap_or_default()));
             self.tell(id, Event::Unsettled(module.verdict.frozen().cloned()));
             self.modules[id.0].held_up_by = None;

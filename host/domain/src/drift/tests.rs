@@ -44,3 +44,25 @@ fn a_status_update_keeps_the_fingerprint() {
     };
     assert!(of(1, 0) == of(1, 1) && of(1, 0) != of(2, 0));
 }
+
+#[test]
+fn only_fields_that_the_template_sets_count() {
+    let expected = json!({
+        "kind": "Secret", "metadata": {}, "stringData": {"a": "1"},
+        "spec": {"selector": {"a": "1"}, "containers": [{"name": "main", "image": "1"}]},
+    });
+    let object = |stamp: &str, own: &str, selector: Value| {
+        json!({
+            "metadata": {"annotations": {"stamp": stamp}}, "data": {"a": own},
+            "spec": {"selector": selector, "containers": [{"name": "main", "image": own, "env": [stamp]}, {"name": "proxy", "image": stamp}]},
+        })
+    };
+    let target = deployment("web", &json!({})).target;
+    let edited = |live: Value| {
+        let applied = without_unset_fields(&expected, &live, object("later", "1", json!({"a": "1"})));
+        edited_fields(&target, &live, &applied, &[])
+    };
+    assert_eq!(edited(object("earlier", "1", json!({"a": "1"}))), [""; 0]);
+    let all = [".data.a", r#".spec.containers[name="main"].image"#, ".spec.selector.b"];
+    assert_eq!(edited(object("earlier", "2", json!({"a": "1", "b": "2"}))), all);
+}

@@ -95,13 +95,16 @@ impl App {
 
     /// What the head of the lifecycle queue has to do next.
     fn next_act(&mut self, task: &Task, attempt: u32) -> Act {
+        if let Some(id) = self.used_approval.take() {
+            return Act::effect(Effect::ClearApproval { ticket: self.ticket(), id });
+        }
         match task {
             Task::Deploy { version } => Act::effect(Effect::Deploy { ticket: self.ticket(), version: version.clone() }),
             Task::Load { version } => Act::effect(Effect::Load { ticket: self.ticket(), version: version.clone() }),
             Task::Switch(at) => self.switch_act(*at),
             Task::Requirements => Act::effect(Effect::CheckRequirements { ticket: self.ticket() }),
             Task::Configure => {
-                if let Some(failure) = self.desired.as_ref().and_then(Desired::without_settings) {
+                if let Some(failure) = self.desired().and_then(Desired::without_settings) {
                     return Act::Fail(failure.clone());
                 }
                 let settings = self.desired.as_ref().map(|desired| desired.settings.clone()).unwrap_or_default();
@@ -112,7 +115,7 @@ impl App {
             Task::Disable(at) => self.disable_act(*at, attempt),
             Task::Rollback(at) => self.rollback_act(*at),
             Task::GlobalHook(stage, index) => self.stage_act(*stage, *index, attempt).unwrap_or(Act::Finish),
-            Task::CheckDrift => Act::effect(Effect::CheckDrift { ticket: self.ticket() }),
+            Task::CheckDrift => Act::effect(self.drift_effect()),
             Task::Remove { step, at } => self.remove_act(*step, *at, attempt),
         }
     }

@@ -18,9 +18,15 @@ impl App {
         let cancelled = head.cancelled;
         let task = head.task.clone();
         self.running_in_lifecycle = None;
-        self.learn(&task, &answer);
+        if answer != Answer::ApprovalCleared {
+            self.learn(&task, &answer);
+        }
         if cancelled {
             self.lifecycle.pop();
+            return;
+        }
+        if task == Task::CheckDrift && answer != Answer::ApprovalCleared {
+            self.drift_answered(answer, now, out);
             return;
         }
         if let Answer::Refused(failure) = answer {
@@ -28,12 +34,21 @@ impl App {
             return;
         }
         if let Some(failure) = failure_of(&answer) {
-            self.task_failed(&task, failure, now);
+            if !self.skip_hopeless_delete_hook(&task, &failure, out) {
+                self.task_failed(&task, failure, now);
+            }
             return;
+        }
+        if self.ends_approval(&task, &answer) {
+            self.used_approval.clone_from(&self.options.deletion_approval);
+        }
+        if matches!(answer, Answer::Rendered(_)) && self.options.drift.is_some() {
+            // The rules may have changed.
+            self.objects_touched(now);
         }
         match (task, answer) {
             // The step itself is still to be done.
-            (_, Answer::Persisted(_) | Answer::Registered(_)) => {}
+            (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared) | (Task::CheckDrift, _) => {}
             (Task::Deploy { .. }, _) => {
                 self.lifecycle.pop();
             }
@@ -61,17 +76,9 @@ impl App {
                     self.begin_reconciliation(now);
                 }
             }
-            (Task::Configure | Task::CheckDrift, answer) => {
-                if matches!(self.lifecycle.pop(), Some(Task::Configure)) {
-                    self.facts.settings_are_valid();
-                }
-                if let Answer::Missing(count) = answer {
-                    if count > 0 {
-                        self.reschedule(Cause::DriftDetected, now, out);
-                    } else {
-                        self.plan_drift_check(now);
-                    }
-                }
+            (Task::Configure, _) => {
+                self.lifecycle.pop();
+                self.facts.settings_are_valid();
             }
             (Task::Enable(EnableAt::Bindings), _) => {
                 self.enqueue_synchronization(now);
@@ -114,6 +121,20 @@ impl App {
                 let message = format!("unexpected response {answer:?}");
                 self.lifecycle.fail(Failure::new("InternalError", message), now);
             }
+        }
+    }
+
+    /// Whether the operation that a deletion approval could be for has succeeded, or is no longer needed.
+    fn ends_approval(&self, task: &Task, answer: &Answer) -> bool {
+        match (task, answer) {
+            (Task::Run { .. }, Answer::Rendered(rendered)) => matches!(self.needed(rendered), Needed::Nothing),
+            (
+                Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }
+                | Task::Rollback(RollbackAt::Apply(_))
+                | Task::Disable(DisableAt::Uninstall),
+                Answer::Done,
+            ) => true,
+            _ => false,
         }
     }
 
@@ -314,11 +335,6 @@ impl App {
             self.lifecycle.pop();
             return;
         }
-        if matches!(task, Task::CheckDrift) {
-            self.lifecycle.pop();
-            self.plan_drift_check(now);
-            return;
-        }
         if let Some(hook) = self.next_lifecycle_hook() {
             failure = again_and_again(failure, &hook, attempts);
         }
@@ -343,7 +359,7 @@ impl App {
         }
     }
 
-    fn become_task(&mut self, task: Task) {
+    pub(super) fn become_task(&mut self, task: Task) {
         if let Some(head) = self.lifecycle.head_mut() {
             head.task = task;
         }

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::App;
 use super::task::{DisableAt, Task};
-use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED};
-use crate::converge::SWITCHED_OFF;
+use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED, PendingDeletion, PendingPermissions, PendingSubject};
 use crate::effect::{Cause, Effect, Signal};
 use crate::event::Failure;
+use crate::grant::approval::AWAITING_APPROVAL;
 use crate::queue::Time;
 
 /// How often a waiting suspension checks what it would delete.
@@ -22,7 +22,25 @@ impl App {
     pub fn is_removal_explicit(&self) -> bool {
         let mut refused = self.desired.iter().flat_map(|it| &it.refused);
         let unreadable = refused.any(|it| it.failure.reason == "BadModuleConfig");
-        self.removing || (self.id.is_module() && self.unmet() == [SWITCHED_OFF] && !unreadable)
+        (self.removing && self.retention.is_none()) || (self.is_switched_off && !self.unmet().is_empty() && !unreadable)
+    }
+
+    /// Internal. The loss of data that waits for approval.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pending_deletion(&self) -> Option<&PendingDeletion> {
+        let PendingSubject::Deletion(pending) = self.pending.as_deref()? else { return None };
+        self.awaited_approval().filter(|it| it.reason == APPROVAL_REQUIRED).map(|_| pending)
+    }
+
+    /// Internal. The version whose permissions wait for approval.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pending_permissions(&self) -> Option<&PendingPermissions> {
+        let PendingSubject::Permissions(pending) = self.pending.as_deref()? else { return None };
+        let failure = self.lifecycle.head().and_then(|head| head.failure.as_ref());
+        let blocks_deletion = self.removing && failure.is_some_and(|it| it.reason == AWAITING_APPROVAL);
+        (self.facts.unapproved.is_some() || blocks_deletion).then_some(pending)
     }
 
     /// Whether a suspension is due and has not touched anything yet.

@@ -52,6 +52,7 @@ impl App {
             self.next_drift = Some(now.after(Duration::from_secs(1)));
         } else {
             (self.next_drift, self.drift_alerts.due) = (None, None);
+            self.corrections.begin_check();
             self.push(Task::CheckDrift, now);
         }
     }

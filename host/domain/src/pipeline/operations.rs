@@ -145,7 +145,14 @@ impl App {
         let Some(desired) = self.desired.as_ref() else { return };
         // What is removed is what was installed: the version that is wanted may never have been there.
         let version = self.facts.version.clone().unwrap_or_else(|| desired.version.clone());
-        let step = desired.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
+        let mut step = desired.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
+        // An uninstall that has begun is finished: half a release cannot be resumed.
+        self.retention =
+            self.options.retention.filter(|_| matches!(step, DeletionStep::BeforeHooks | DeletionStep::Finalize));
+        if let Some(retention) = self.retention {
+            step = DeletionStep::Finalize;
+            out.push(Effect::Warn(retention.warning()));
+        }
         self.removing = true;
         self.facts.unapproved = None;
         self.facts.refused_rollback = None;

@@ -14,6 +14,7 @@ use crate::status::Status;
 
 mod drift;
 mod hooks;
+mod input;
 mod policies;
 mod rollback;
 mod rollout;
@@ -69,6 +70,7 @@ impl World {
         for effect in effects {
             match &effect {
                 Effect::WriteStatus(status) => self.status = Some((**status).clone()),
+                Effect::Warn(warning) => self.log.push(format!("warn {}", warning.reason)),
                 Effect::Cancel { ticket, cause } => {
                     assert!(self.flying.contains_key(ticket), "only what is under way can be cancelled");
                     self.log.push(format!("cancel {}", cause.as_str()));
@@ -113,6 +115,7 @@ impl World {
             }
             Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
             Effect::CheckDrift { .. } => Answer::Missing(0),
+            Effect::ClearApproval { .. } => Answer::ApprovalCleared,
             Effect::PinRollback { .. } => Answer::Revision(1),
             Effect::Rollback { revision, .. } => match self.released.take() {
                 None => Answer::Refused(Failure::new("NoSuchRevision", "there is no release")),

@@ -209,7 +209,7 @@ impl App {
                 let ticket = self.ticket();
                 progress = Progress::Prelude(ticket);
                 // The component would judge the defaults, and its no uninstalls.
-                if let Some(failure) = self.desired.as_ref().and_then(Desired::without_settings).cloned() {
+                if let Some(failure) = self.desired().and_then(Desired::without_settings).cloned() {
                     self.facts.converged("SettingsInvalid", Some(&failure));
                     return self.end_turn(turn.ticket, Answer::Failed(failure), now, out);
                 }

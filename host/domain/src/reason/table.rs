@@ -528,6 +528,8 @@ pub const AREAS: &[Area] = &[
             .fix("Delete the object, or restore its labels."),
         row("ReleaseOfHelm", Failed, "A Helm release with this name exists.")
             .fix("Annotate the Application with `packages.deckhouse.io/take-over: \"true\"`, or use another name."),
+        row("ReleaseOfOtherNamespace", Failed, "The release records were copied from another namespace.")
+            .fix("Delete them, and set `packages.deckhouse.io/keep-secrets: \"true\"`."),
         row("ReleaseTakenOver", Failed, "Another process took over the pending revision."),
         row("ReleaseTooLarge", Failed, "The release record exceeds its size limit.")
             .fix("Split the package, or keep large data out of its templates."),
@@ -536,6 +538,8 @@ pub const AREAS: &[Area] = &[
         row("RollbackUndoesRotation", Failed,
             "The rollback would restore generated values that have since been rotated.")
             .fix("Set the version and settings of that revision instead."),
+        row("TakeOverForbidden", Failed, "The user may not read the records of the Helm release to adopt.")
+            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant."),
         row("TooManyObjects", Failed, "The release has more objects than the limit."),
         row("UninstallTimedOut", Failed, "Deleted objects still exist after the timeout.")
             .fix("Check the controllers behind their finalizers."),
@@ -659,6 +663,8 @@ pub const AREAS: &[Area] = &[
             .fix("Use that namespace, or disable the modules there first."),
         row("NamespaceOfModules", Failed, "The Application is in the namespace that is reserved for modules.")
             .fix("Install it in another namespace."),
+        row("OperatorConflict", Failed, "Another operator manages some of the same namespaces.")
+            .fix("Keep one operator, or give each a different `--watch-namespace`."),
         row("RemovalInProgress", Failed, "An Application with this name is still being removed.")
             .fix("Wait; `barbless why` shows what it is waiting for."),
         row("ServiceUnavailable", Failed, "The admission webhook rejected the request for a temporary reason.")
@@ -752,6 +758,8 @@ pub const AREAS: &[Area] = &[
         row("Ready", Failed, "The application is installed and its resources are healthy."),
         row("Reconciled", Failed, "The version and generation in the Event are ready."),
         row("Reconciling", Failed, "A rollout is in progress, or health has not been assessed yet."),
+        row("ReleaseKept", Failed, "The Application is deleted, and its objects and release records stay.")
+            .fix("Create an Application of the same name to resume the release, or to delete it."),
         row("Removing", Failed, "In `barbless scheduler`: the application is being removed."),
         row("ResourceMissing", Failed,
             "An object of the release does not exist. It is restored, except in maintenance mode."),

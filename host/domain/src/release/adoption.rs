@@ -1,5 +1,9 @@
 //! Adoption of a Helm release: its values stay in effect, and nothing that runs is disturbed.
 
+use crate::event::Failure;
+use crate::identity::ObjectRef;
+use crate::request::TAKE_OVER_ALLOW_CHANGES;
+
 mod changes;
 mod pins;
 mod values;
@@ -7,3 +11,22 @@ mod values;
 pub use changes::{changed_fields, disruptive_changes};
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
 pub use values::{with_helm_values, without_helm_values};
+
+/// Internal. Stops a take-over of objects that have Helm's marks while Helm's records are not in the namespace. The values
+/// of that release are unknown, so the chart's defaults and new passwords would replace them.
+///
+/// # Errors
+/// `AdoptionBlocked`, unless `marked` is empty or the user allows changes.
+#[doc(hidden)]
+pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(), Failure> {
+    let Some(first) = marked.first().filter(|_| !allows_changes) else { return Ok(()) };
+    let others = if marked.len() > 1 { format!(" and {} more objects", marked.len() - 1) } else { String::new() };
+    let message = format!(
+        "Helm installed {first}{others}, but its release records are not in this namespace: the values and generated \
+         passwords of that release are unknown"
+    );
+    Err(Failure::new("AdoptionBlocked", message).hint(format!(
+        "copy the release's Secrets sh.helm.release.v1.* into this namespace; or put its values and passwords into \
+         spec.settings, and set the annotation {TAKE_OVER_ALLOW_CHANGES}: \"true\""
+    )))
+}

@@ -1,5 +1,6 @@
 //! Which steps of a plan can destroy data.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use serde_json::Value;
@@ -7,7 +8,8 @@ use serde_json::Value;
 use super::{
     DeletePolicy, Directives, Ownership, Plan, ReleaseObject, ResourcePolicy, Work, is_kept, is_permanent, order,
 };
-use crate::identity::{Gvk, ObjectRef};
+use crate::grant::INSTANCE_LABEL;
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::operation::Propagation;
 use crate::package::Package;
 
@@ -127,6 +129,39 @@ pub fn claim_ordinal(set: &Value, claim: &str) -> Option<u64> {
     let template = prefix.strip_suffix(set["metadata"]["name"].as_str()?)?.strip_suffix('-')?;
     set["spec"]["volumeClaimTemplates"].as_array()?.iter().find(|it| it["metadata"]["name"] == template)?;
     ordinal.parse().ok()
+}
+
+/// Internal. `TEMPLATE-STATEFULSET` for each claim template of an object.
+#[doc(hidden)]
+pub fn claim_templates(set: &Value) -> impl Iterator<Item = String> {
+    let templates = set["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten();
+    templates
+        .filter_map(|it| Some(format!("{}-{}", it["metadata"]["name"].as_str()?, set["metadata"]["name"].as_str()?)))
+}
+
+/// Internal. Whether a live PVC holds data of the application with these manifests and earlier [`claim_templates`].
+#[doc(hidden)]
+#[must_use]
+pub fn is_claim_of(
+    application: &ApplicationId,
+    manifests: &[Value],
+    templates: &BTreeSet<String>,
+    claim: &Value,
+) -> bool {
+    let name = claim["metadata"]["name"].as_str().unwrap_or_default();
+    let creates = |it: &Value| {
+        (it["kind"] == "PersistentVolumeClaim" && it["metadata"]["name"] == name) || claim_ordinal(it, name).is_some()
+    };
+    let labels = &claim["metadata"]["labels"];
+    // Operators copy this label from a custom resource to the PVCs that they create for it.
+    let release = &labels["app.kubernetes.io/instance"];
+    labels[INSTANCE_LABEL] == *application.label()
+        || name
+            .rsplit_once('-')
+            .is_some_and(|(prefix, ordinal)| templates.contains(prefix) && ordinal.parse::<u64>().is_ok())
+        || manifests.iter().any(|it| {
+            creates(it) || (release.is_string() && it["metadata"]["labels"]["app.kubernetes.io/instance"] == *release)
+        })
 }
 
 /// The ordinals that a StatefulSet loses when `manager` applies `wanted`.

@@ -1,6 +1,6 @@
 //! What each revision of a release passes on to the next.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -52,6 +52,14 @@ pub struct ReleaseIdentity {
     /// The PackageRepository of a module. It protects the release if its Module is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module_repository: Option<String>,
+    /// Internal. The CRDs of `crds/` that this release created and nobody else has extended, each with a digest of its fields.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_definitions: BTreeMap<String, String>,
+    /// Internal. `TEMPLATE-STATEFULSET` of each claim template in this or an earlier revision. Their PVCs outlive them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub claim_templates: BTreeSet<String>,
 }
 
 impl ReleaseIdentity {
@@ -71,6 +79,8 @@ impl ReleaseIdentity {
             exemptions: None,
             requested_permissions: None,
             module_repository: None,
+            own_definitions: BTreeMap::new(),
+            claim_templates: BTreeSet::new(),
         }
     }
 

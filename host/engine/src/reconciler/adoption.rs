@@ -1,11 +1,13 @@
 //! Checks with dry runs that adopting a Helm release disturbs nothing.
 
-use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
+use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless, helm_marks};
 use barbless_domain::event::Failure;
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::input::Intent;
 use barbless_domain::package::Package;
 use barbless_domain::release::conflict::{self, Rule};
 use barbless_domain::release::{Plan, ReleaseStatus, adoption};
-use barbless_domain::request::{FIELD_CONFLICTS, Requests, TAKE_OVER_ALLOW_CHANGES};
+use barbless_domain::request::{FIELD_CONFLICTS, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::Value;
 
 use super::Context;
@@ -24,15 +26,10 @@ pub(super) struct Adoption<'a> {
 
 impl<'a> Adoption<'a> {
     /// The adoption that the next apply would be, if it is one.
-    pub(super) async fn pending(context: &Context, history: &'a [Record]) -> Result<Option<Self>, Failure> {
+    pub(super) fn pending(intent: &Intent, history: &'a [Record]) -> Result<Option<Self>, Failure> {
         let Some(helm) = Record::awaiting_adoption(history) else { return Ok(None) };
-        let cluster = &context.services.cluster;
-        let annotations = cluster.application_annotations(&context.instance.id).await.map_err(cluster_failure)?;
-        Ok(Some(Self {
-            helm,
-            allows_changes: annotations.get(TAKE_OVER_ALLOW_CHANGES).is_some_and(|value| value == "true"),
-            rules: conflict::read(&Requests::of(&annotations).field_conflicts)?,
-        }))
+        let rules = conflict::read(&intent.desired.field_conflicts)?;
+        Ok(Some(Self { helm, allows_changes: intent.options.adoption_allows_changes, rules }))
     }
 
     /// Whether only the owner of the release changes. Upgrade hooks then have no reason to run.
@@ -94,6 +91,22 @@ impl<'a> Adoption<'a> {
              {TAKE_OVER_ALLOW_CHANGES}: \"true\""
         )
     }
+}
+
+/// Stops a take-over of objects that Helm installed, when no record of Helm's was found.
+pub(super) async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
+    let mut marked = Vec::new();
+    for target in plan.objects().map(|it| &it.target) {
+        let live = match cluster.get(target).await {
+            Err(barbless_cluster::Error::KindNotServed { .. }) => None,
+            live => live.map_err(cluster_failure)?,
+        };
+        let live = live.filter(|it| it["metadata"]["labels"][INSTANCE_LABEL].is_null());
+        if live.as_ref().and_then(helm_marks).is_some_and(|marks| marks.are_of(&plan.application)) {
+            marked.push(target);
+        }
+    }
+    adoption::check_unrecorded(&marked, intent.options.adoption_allows_changes)
 }
 
 /// Why an object cannot be applied at all, and the remedy. Messages of the API server are left out: they quote values.

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
 use barbless_domain::limits;
@@ -16,12 +17,13 @@ use barbless_template as template;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{Context, release, webhooks};
+use super::gate::PlanOrigin;
+use super::{Context, executor, release, webhooks};
 use crate::progress::Notice;
 
 /// Creates and updates the definitions of the package in force, and waits until they are established. It can be dropped at
 /// any point.
-pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
+pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Answer> {
     let package = context.instance.current()?;
     let files = Arc::clone(&package.package);
     let (mut definitions, warnings) = tokio::task::spawn_blocking(move || read(&files))
@@ -42,14 +44,16 @@ pub(super) async fn ensure(context: &Arc<Context>) -> Result<(), Failure> {
             maintenance: false,
             skip_hooks: true,
         };
-        let plan = release::plan(context, &package.grant, input).await?;
+        let proposal = Box::pin(release::propose(context, PlanOrigin::of(&package), input, Vec::new())).await?;
+        // The administrator who enables a module decides what its CRDs are.
+        let admitted = Box::pin(proposal.admit(context, (DeletionRule::Allowed, DataAtRisk::default()))).await?;
         let (mut options, told) =
             release::listened_to(context, limits::DEFINITIONS_DEADLINE, &CancellationToken::new());
         // The status tracks releases, and this is none.
         options.tracking = watch::channel(Tracking::default()).0;
         // Whoever installed a definition before, the module says from now on what it is.
-        options.rules = conflict::take_all(&plan.definitions);
-        let applied = context.services.cluster.apply_release(&plan, &options).await;
+        options.rules = conflict::take_all(&admitted.plan().definitions);
+        let applied = Box::pin(executor::apply(&context.services.cluster, &admitted, &options)).await;
         let manager = options.manager.clone();
         drop(options);
         told.await;

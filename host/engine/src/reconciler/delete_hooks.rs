@@ -4,45 +4,40 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::event::Failure;
+use barbless_domain::event::Answer;
 use barbless_domain::grant::{self, Grant};
 use barbless_domain::release::{HelmHook, HookEvent};
+use barbless_domain::request::SKIP_DELETE_HOOKS;
 use serde_json::Value;
 
-use super::{Context, policy, records, release};
+use super::{Context, records, release};
 use crate::progress::Notice;
 
-/// Fails if the record has delete hooks, and no valid signature or hooks that the policy denies. Skipping them is for the
-/// user to decide: one of them may take a backup.
-pub(super) async fn check(context: &Context, record: &Record) -> Result<(), Failure> {
-    let hooks = record.hooks.iter().map(|it| &it.hook);
-    let hooks =
-        hooks.filter(|it| it.events.contains(&HookEvent::PreDelete) || it.events.contains(&HookEvent::PostDelete));
-    let hooks = Vec::from_iter(hooks.map(|it| (&it.target, &it.object)));
-    if hooks.is_empty() {
-        return Ok(());
+/// Adds to a denial of delete hooks how to skip them. That is for the user to decide: one of them may take a backup.
+pub(super) fn with_skip_hint(answer: Answer) -> Answer {
+    let Answer::Failed(failure) = answer else { return answer };
+    let known = failure.hint.as_deref().unwrap_or("retry");
+    let hint = format!("{known}; or skip the delete hooks with the annotation {SKIP_DELETE_HOOKS}");
+    Answer::Failed(failure.hint(hint))
+}
+
+/// Fails if the record has delete hooks and no valid signature. Otherwise keeps the hooks that may run, and returns the
+/// objects of those outside of an application's namespace.
+pub(super) async fn verify(
+    context: &Arc<Context>,
+    record: &Record,
+    hooks: &mut BTreeMap<HookEvent, Vec<HelmHook>>,
+) -> Result<Vec<Value>, Answer> {
+    hooks.retain(|event, hooks| matches!(event, HookEvent::PreDelete | HookEvent::PostDelete) && !hooks.is_empty());
+    if !hooks.is_empty() && !record.is_authentic() {
+        return Err(with_skip_hint(records::not_authentic(context, &format!("v{}", record.revision)).into()));
     }
-    let checked = match context.instance.current() {
-        _ if !record.is_authentic() => Err(records::not_authentic(context, &format!("v{}", record.revision))),
-        // Without the package its grant is unknown. The hooks passed the policy when the record was written.
-        Err(_) => Ok(()),
-        Ok(package) => {
-            let owned = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)));
-            policy::check_manifests(context, &package.grant, &hooks, &owned).await
-        }
-    };
-    checked.map_err(|failure| {
-        let hint = format!(
-            "{}; or skip the delete hooks with the annotation packages.deckhouse.io/skip-delete-hooks",
-            failure.hint.as_deref().unwrap_or("retry")
-        );
-        failure.hint(hint)
-    })
+    Ok(replace_outside(context, hooks).await)
 }
 
 /// Drops the hooks that a module's grant denies. An application's delete hooks outside of its namespace are replaced by what
 /// the package renders for them; those objects are returned.
-pub(super) async fn verify(context: &Arc<Context>, hooks: &mut BTreeMap<HookEvent, Vec<HelmHook>>) -> Vec<Value> {
+async fn replace_outside(context: &Arc<Context>, hooks: &mut BTreeMap<HookEvent, Vec<HelmHook>>) -> Vec<Value> {
     let id = &context.instance.id;
     let warn = |why: &dyn std::fmt::Display| {
         context.notice(Notice::Progress { text: format!("warning: a Helm hook is skipped: {why}") });

@@ -1,66 +1,64 @@
-//! The drift check: missing objects and, with `spec.driftDetection`, edited ones.
+//! Finds missing and edited objects, and undoes the edits that the pipeline asks for.
 
 use std::sync::Arc;
 
-use barbless_domain::drift::{self, DriftPolicy, OBJECTS_EDITED};
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::release::{Plan, conflict};
+use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::{DataAtRisk, DeletionRule};
+use barbless_domain::input::Intent;
 
-use super::{Context, health, release, report};
+use super::{Context, cluster_failure, executor, health, release};
 
-/// Returns how many objects are missing. Edits are reported or undone here, without a new revision.
-pub(super) async fn check(context: &Arc<Context>) -> Result<u32, Failure> {
-    let missing = release::missing(context).await?;
-    let (policy, planned) = {
-        let data = context.instance.data();
-        (data.drift.clone(), data.planned.clone())
-    };
-    // Only the last plan has passed the policy, and while a rollback holds it is not what is deployed.
+/// Compares the cluster with the release. It writes nothing.
+pub(super) async fn check(context: &Arc<Context>, intent: &Intent) -> Result<DriftReport, Failure> {
+    let mut report = DriftReport { missing: release::missing(context).await?, edits: Vec::new() };
+    let planned = context.instance.data().planned.clone().filter(|_| intent.options.drift.is_some());
+    // While a rollback holds, the last plan is not what is deployed.
     let applied = planned.filter(|it| !it.facts().released.is_some_and(|last| last.holds_against(&it.plan.digest)));
-    let edited = match policy.zip(applied) {
-        Some((policy, applied)) => Box::pin(find_edits(context, &policy, &applied.plan)).await?,
-        None => Vec::new(),
-    };
-    report_edits(context, edited).await;
-    Ok(missing)
-}
-
-/// Returns a line for each object that stays edited.
-async fn find_edits(context: &Arc<Context>, policy: &DriftPolicy, plan: &Plan) -> Result<Vec<String>, Failure> {
+    let Some(plan) = applied.map(|it| Arc::clone(&it.plan)) else { return Ok(report) };
     health::watch(context, &plan.digest, &plan.objects);
-    let own = conflict::read(&context.instance.data().field_conflicts)?;
-    let rules = [own, policy.ignore_rules(&plan.objects), conflict::restoring(&plan.objects)].concat();
-    let (mut edited, mut corrected) = (Vec::new(), Vec::new());
+    let rules = intent.drift_rules(&plan)?;
     for object in &plan.objects {
-        match context.services.cluster.find_edit(&context.instance.id, object, &rules, policy.corrects).await {
-            Ok(None) => {}
-            Ok(Some(edit)) if edit.is_corrected => corrected.push(drift::describe(&object.target, &edit.fields)),
-            Ok(Some(edit)) => {
-                let note = if policy.corrects { " (not corrected: that would delete PVCs)" } else { "" };
-                edited.push(drift::describe(&object.target, &edit.fields) + note);
-            }
+        match Box::pin(context.services.cluster.compare_object(&context.instance.id, object, &rules)).await {
+            Ok(edit) => report.edits.extend(edit),
             // Its message may quote the edited values.
             Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
-                edited.push(format!("{}: the API server refuses to apply it ({})", object.target, error.reason()));
+                let state = EditState::Rejected(error.reason().to_owned());
+                report.edits.push(ObjectEdit {
+                    target: object.target.clone(),
+                    fields: Vec::new(),
+                    fingerprint: 0,
+                    state,
+                });
             }
-            Err(error) => return Err(release::cluster_failure(error)),
+            Err(error) => return Err(cluster_failure(error)),
         }
     }
-    if !corrected.is_empty() {
-        report::warn(context, Failure::new("DriftCorrected", corrected.join("; "))).await;
-    }
-    Ok(edited)
+    report.edits.iter_mut().flat_map(|it| &mut it.fields).for_each(|field| context.instance.redactor.redact(field));
+    Ok(report)
 }
 
-/// Sets the condition `Drifted`.
-pub(super) async fn report_edits(context: &Context, mut edited: Vec<String>) {
-    edited.iter_mut().for_each(|line| context.instance.redactor.redact(line));
-    if context.instance.data().edited == edited {
-        return;
+/// Renders again, and undoes edits without a new revision if the result is the deployed one.
+pub(super) async fn correct(
+    context: &Arc<Context>,
+    intent: &Intent,
+    edits: &[ObjectEdit],
+) -> Result<Correction, Answer> {
+    let planned = Box::pin(release::planned(context, intent.desired.maintenance, intent.desired.take_over)).await?;
+    if !planned.is_deployed() {
+        return Ok(Correction::RenderChanged);
     }
-    if !edited.is_empty() {
-        report::warn(context, Failure::new(OBJECTS_EDITED, edited.join("; "))).await;
+    // No object is deleted, and the executor skips an edit whose correction would scale PVCs away.
+    let data = (DeletionRule::NeedsApproval(intent.desired.generation), DataAtRisk::default());
+    let admitted = Box::pin(planned.proposal.admit(context, data)).await?;
+    let (rules, mut corrected) = (intent.drift_rules(admitted.plan())?, Vec::new());
+    for edit in edits {
+        if Box::pin(executor::undo_edit(&context.services.cluster, &admitted, &rules, edit))
+            .await
+            .map_err(cluster_failure)?
+        {
+            corrected.push(edit.target.clone());
+        }
     }
-    let _ = context.events.send(Event::Edited(edited.clone())).await;
-    context.instance.data().edited = edited;
+    Ok(Correction::Applied(corrected))
 }

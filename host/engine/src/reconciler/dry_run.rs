@@ -16,13 +16,15 @@ use std::sync::atomic::AtomicUsize;
 
 use barbless_cluster::{ForeseenOperation, Observation};
 use barbless_domain::effect::Effect;
-use barbless_domain::event::{Answer, Desired, Event, Failure};
+use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::input::ApplicationInput;
 use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::pipeline::{self, App, Order, Turn};
 use barbless_domain::queue::Ticket;
 use barbless_domain::release::ReleaseAction;
+use barbless_domain::release::conflict::Rule;
 use barbless_domain::run::{LogLine, RunInput};
 use barbless_domain::snapshot::{Projected, SnapshotStore};
 use futures::StreamExt as _;
@@ -50,6 +52,8 @@ pub struct DryRun {
     pub applies: bool,
     /// The plan, if it came so far.
     pub planned: Option<Planned>,
+    /// The conflict rules of its apply.
+    pub rules: Vec<Rule>,
     /// Why it did not.
     pub failure: Option<Failure>,
     /// The values at the end.
@@ -94,18 +98,17 @@ pub enum PredictedResult {
 ///
 /// # Assumptions
 /// The cluster of the services cannot be written to, see `barbless_cluster::harmless`.
-pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desired) -> DryRun {
+pub async fn dry_run(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> DryRun {
     let now = instance.now();
     // Nobody watches anything here, so nothing is ever sent.
     let (events, _inbox) = super::inbox::channel(1);
     let app = App::new(instance.id.clone());
-    instance.data().wanted = desired.settings.clone();
-    instance.data().take_over = desired.take_over;
-    instance.data().resource_requests.clone_from(&desired.resource_requests);
     let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
     let mut rehearsal = DryRun::default();
     let mut changed = BTreeMap::new();
-    let (mut app, effects) = pipeline::step(app, Event::Observed(desired), now);
+    let (mut app, effects) = pipeline::step(app, Event::Input(Box::new(input)), now);
+    let intent = app.intent();
+    context.instance.data().intent = intent.clone();
     let mut waiting: VecDeque<Effect> = effects.into();
     if app.id().is_module() {
         // In place of the scheduler.
@@ -123,7 +126,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desir
         let answer = match effect {
             Effect::Deploy { version, .. } => done(package::deploy(&context, &version).await),
             Effect::Load { version, .. } => {
-                package::load(&context, &version).await.map_or_else(Answer::Failed, Answer::Loaded)
+                package::load(&context, &version).await.map_or_else(|answer| answer, Answer::Loaded)
             }
             Effect::Adopt { .. } => done(package::adopt(&context)),
             Effect::CheckRequirements { .. } => match package::check_requirements(&context).0 {
@@ -180,20 +183,51 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, desired: Desir
                 Answer::Done
             }
             Effect::SetWebhooks { registered, .. } => Answer::Registered(registered),
-            // Nothing of this comes before or after an apply.
-            _ => Answer::Done,
+            Effect::ClearApproval { .. } => Answer::ApprovalCleared,
+            // A rollback holds, and its objects have to be restored.
+            Effect::Rollback { revision, .. } => {
+                let Some(rendered) = rehearsal.planned.take() else { break };
+                match Box::pin(release::restoration(&context, &intent, rendered, revision)).await {
+                    Ok(planned) => {
+                        (rehearsal.planned, rehearsal.applies) = (Some(planned), true);
+                        Answer::Done
+                    }
+                    Err(answer) => answer,
+                }
+            }
+            Effect::StopBindings { .. }
+            | Effect::Signal(_)
+            | Effect::Warn(_)
+            | Effect::Cancel { .. }
+            | Effect::WriteStatus(_) => Answer::Done,
+            Effect::CheckDrift { .. }
+            | Effect::CorrectDrift { .. }
+            | Effect::PinRollback { .. }
+            | Effect::SettleRollback { .. }
+            | Effect::Uninstall { .. }
+            | Effect::Purge { .. }
+            | Effect::Undeploy { .. }
+            | Effect::PersistDeletion { .. }
+            | Effect::PersistSuspension { .. }
+            | Effect::RemoveFinalizer { .. }
+            | Effect::CheckEnabled { .. }
+            | Effect::EnsureCrds { .. } => {
+                Answer::Failed(Failure::new("InternalError", format!("a preview cannot {}", super::words(&effect))))
+            }
         };
-        if let Answer::Failed(failure) = &answer {
+        if let Some(failure) = answer.failure() {
             rehearsal.failure.get_or_insert_with(|| failure.clone());
         }
         let (next, effects) = pipeline::step(app, Event::Answered(ticket, answer), now);
         app = next;
         waiting.extend(effects);
     }
-    if let Some(planned) = rehearsal.planned.as_ref().filter(|_| rehearsal.applies)
-        && let Err(failure) = Box::pin(super::approval::check_apply(&context, planned)).await
-    {
-        rehearsal.failure.get_or_insert(failure);
+    if let Some(planned) = &rehearsal.planned {
+        let refusal = if rehearsal.applies { Box::pin(planned.admit(&context, &intent)).await.err() } else { None };
+        let rules = planned.conflict_rules(&intent);
+        let failure = refusal.as_ref().and_then(Answer::failure).or(rules.as_ref().err()).cloned();
+        rehearsal.failure = rehearsal.failure.take().or(failure);
+        rehearsal.rules = rules.unwrap_or_default();
     }
     (rehearsal.values, rehearsal.settings) = context.instance.documents();
     rehearsal
@@ -361,10 +395,7 @@ async fn fate(
         }
         Some(_) => return (checked, PredictedResult::AfterAnother),
     }
-    let manager = barbless_domain::grant::policy::hook_manager(&context.instance.id);
-    let jq = jq::Patches::new(context);
-    let cluster = super::policy::checked_cluster(context, package);
-    let foreseen = cluster.foresee_operation(&context.instance.id, &manager, &checked, &jq).await;
+    let foreseen = super::policy::hook_writer(context, package).foresee(&checked, &jq::Patches::new(context)).await;
     if !matches!(foreseen.result, OperationResult::Failed { .. } | OperationResult::Skipped) {
         let exists = !matches!(checked.action, Action::Delete { .. });
         changed.insert(checked.target.clone(), exists);

@@ -1,13 +1,13 @@
 //! Loads and rotates the generated values of a release, and protects Secrets whose values no record has.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, SuspendedRelease};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
-use barbless_domain::request::{KEEP_SECRETS, ROTATE_SECRETS};
+use barbless_domain::request::ROTATE_SECRETS;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize;
 use serde_json::Value;
@@ -52,7 +52,7 @@ pub(super) async fn load(
     }
     if !state.values.is_empty() {
         context.instance.redactor.add_texts(state.values.secrets());
-        let requests = rendering::rotation_requests(&annotations(context).await?);
+        let requests = context.instance.intent().options.rotations.clone();
         for item in requests.difference(&identity.rotations) {
             let (secret, key) = rendering::rotation_target(item);
             if !state.values.rotate(secret, key) {
@@ -83,10 +83,6 @@ pub(super) fn check_rollback(history: &[Record], revision: u32) -> Result<(), Fa
         .collect();
     let rotated = Vec::from_iter(current.rotated_since(&earlier).filter(|key| restored.contains(*key)));
     if rotated.is_empty() { Ok(()) } else { Err(rendering::rotated_since(revision, &rotated)) }
-}
-
-async fn annotations(context: &Context) -> Result<BTreeMap<String, String>, Failure> {
-    context.services.cluster.application_annotations(&context.instance.id).await.map_err(cluster_failure)
 }
 
 fn recorded_manifests(history: &[Record], state: &ReleaseState) -> Vec<Value> {
@@ -132,7 +128,7 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
     if lost.is_empty() {
         return Ok(manifests);
     }
-    let keeps = annotations(renderer.context).await?.get(KEEP_SECRETS).is_some_and(|value| value == "true");
+    let keeps = renderer.context.instance.intent().options.keeps_secrets;
     if keeps {
         state.import_from.retain(|old| !secrets.iter().any(|live| old["kind"] == "Secret" && name(old) == name(live)));
         state.import_from.extend(secrets);

@@ -42,7 +42,7 @@ pub(super) struct Monitor {
 pub fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObject]) {
     let components = context.instance.current().map(|package| package.assessors.clone()).unwrap_or_default();
     let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
-    let detects_drift = context.instance.data().drift.is_some();
+    let detects_drift = context.instance.intent().options.drift.is_some();
     let mut monitor = context.instance.monitor();
     if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests && monitor.detects_drift == detects_drift) {
         return;

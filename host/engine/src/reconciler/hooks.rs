@@ -9,7 +9,6 @@ use std::sync::Arc;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
-use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
@@ -351,8 +350,8 @@ struct OperationExecutor<'a> {
 
 impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
-        let (id, cluster) = (&self.context.instance.id, super::policy::checked_cluster(self.context, self.package));
-        Box::pin(async move { cluster.perform(id, &hook_manager(id), operation, &self.jq).await })
+        let writer = super::policy::hook_writer(self.context, self.package);
+        Box::pin(async move { writer.apply(operation, &self.jq).await })
     }
 }
 

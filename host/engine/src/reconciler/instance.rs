@@ -10,12 +10,13 @@ use barbless_domain::configuration::Trust;
 use barbless_domain::declaration::Hook;
 use barbless_domain::effect::Signal;
 use barbless_domain::endpoint::Endpoint;
-use barbless_domain::event::Failure;
+use barbless_domain::event::{Desired, Failure};
 use barbless_domain::external::http::HttpGrant;
 use barbless_domain::grant::policy::{Exemptions, Policy};
-use barbless_domain::grant::{Grant, Interface};
+use barbless_domain::grant::{Grant, Interface, Permission};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::input::Intent;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::pipeline::{DeletionStep, Intervals};
@@ -23,7 +24,6 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::without_helm_values;
 use barbless_domain::release::{InventoryItem, ReleaseIdentity};
 use barbless_domain::requirement::{AbsentModules, Platform};
-use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run::{self, SnapshotState};
 use barbless_domain::snapshot::SnapshotStore;
 use barbless_domain::values::{self, Computed, Patches, Values};
@@ -124,12 +124,14 @@ impl Grants {
     /// The grant for a package.
     #[must_use]
     pub fn of(&self, package: &Package) -> Grant {
+        self.of_request(&package.manifest.permissions)
+    }
+
+    fn of_request(&self, requested: &[Permission]) -> Grant {
         match self {
-            Self::AsAsked => {
-                Grant { interfaces: Interface::ALL.into(), ..Grant::with(package.manifest.permissions.clone()) }
-            }
+            Self::AsAsked => Grant { interfaces: Interface::ALL.into(), ..Grant::with(requested.to_vec()) },
             Self::Fixed(grant) => grant.clone(),
-            Self::Configured(trust) => trust.grant(&package.manifest.permissions),
+            Self::Configured(trust) => trust.grant(requested),
         }
     }
 
@@ -210,28 +212,12 @@ impl std::fmt::Debug for Instance {
 #[derive(Default)]
 pub(super) struct Data {
     pub(super) fetched: Option<PackageSource>,
-    /// `spec.settings` as they were seen last; not checked.
-    pub(super) wanted: Value,
-    /// `spec.packageVersion` as it was seen last.
-    pub(super) wanted_version: Option<String>,
-    /// The request that was last found to need approval.
-    pub(super) pending_approval: Option<barbless_cluster::crd::PendingApproval>,
+    /// The input as of the last effect of the lifecycle.
+    pub(super) intent: Intent,
     /// The settings of the last revision. Delete hooks get them in place of `spec.settingsFrom`.
     pub(super) released_settings: Value,
-    /// The take-over annotation as it was seen last.
-    pub(super) take_over: bool,
-    /// The field-conflicts annotation as it was seen last.
-    pub(super) field_conflicts: String,
-    /// `spec.driftDetection`, if it is on.
-    pub(super) drift: Option<Arc<barbless_domain::drift::DriftPolicy>>,
-    /// The edits that were last reported.
-    pub(super) edited: Vec<String>,
     /// The values of the adopted Helm release; they lie beneath `spec.settings`.
     pub(super) helm_values: serde_json::Map<String, Value>,
-    /// The `Application` is being deleted or suspended.
-    pub(super) uninstalling: bool,
-    /// `spec.resourceRequests` as they were seen last.
-    pub(super) resource_requests: Vec<ResourceRequest>,
     /// Effective settings and addresses of the objects in the cluster, once this process knows them.
     pub(super) published: Option<(Arc<Value>, Vec<Endpoint>)>,
     pub(super) candidate: Option<Arc<LoadedPackage>>,
@@ -261,7 +247,11 @@ pub(super) struct Data {
 impl Data {
     /// Effective settings as the status may show them.
     pub(super) fn public_settings(&self, effective: &Value, identity: Option<&ReleaseIdentity>) -> Arc<Value> {
-        Arc::new(without_helm_values(effective, &self.wanted, identity.map_or(&self.helm_values, |it| &it.helm_values)))
+        Arc::new(without_helm_values(
+            effective,
+            &self.intent.desired.settings,
+            identity.map_or(&self.helm_values, |it| &it.helm_values),
+        ))
     }
 
     /// The values, unless they are made of defaults in place of settings that are not valid.
@@ -340,12 +330,26 @@ impl Instance {
 
     /// The grant for a version of its package.
     pub(super) fn grant(&self, package: &Package) -> Grant {
-        Grant { operator_namespace: self.operator_namespace.clone(), ..self.grants.of(package) }
+        self.grant_for(&package.manifest.permissions)
+    }
+
+    /// The grant for a version that requests these permissions.
+    pub(super) fn grant_for(&self, requested: &[Permission]) -> Grant {
+        Grant { operator_namespace: self.operator_namespace.clone(), ..self.grants.of_request(requested) }
     }
 
     pub(super) fn data(&self) -> MutexGuard<'_, Data> {
         // Each change is one assignment, so a panic elsewhere leaves the data whole.
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn intent(&self) -> Intent {
+        self.data().intent.clone()
+    }
+
+    /// For a command that runs no pipeline.
+    pub(super) fn set_settings(&self, version: &str, settings: Value) {
+        self.data().intent.desired = Arc::new(Desired { version: version.to_owned(), settings, ..Desired::default() });
     }
 
     pub(super) fn monitor(&self) -> MutexGuard<'_, Option<Monitor>> {

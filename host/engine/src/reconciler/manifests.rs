@@ -219,7 +219,7 @@ impl ReleaseRenderer<'_> {
             Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
         });
         context.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
-        for warning in resources::overlay(&context.instance.data().resource_requests, &mut objects) {
+        for warning in resources::overlay(&context.instance.intent().desired.resource_requests, &mut objects) {
             tracing::warn!(application = %id, "{warning}");
         }
         let mut at = at.clone();

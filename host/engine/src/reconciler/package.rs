@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
-use barbless_domain::event::{Failure, Loaded};
+use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::grant::{self, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
@@ -36,7 +36,7 @@ pub(super) async fn deploy(context: &Context, version: &str) -> Result<(), Failu
 }
 
 /// Reads the bundle that was fetched last; keeps it as the candidate.
-pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded, Failure> {
+pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded, Answer> {
     let fetched = context.instance.data().fetched.take();
     // Another attempt fetches again: the bundle may have been mended.
     let source = match fetched {
@@ -47,7 +47,8 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     let found = compiled.package.manifest.version.to_string();
     if found != version {
         return Err(Failure::new("VersionMismatch", format!("package.yaml: version is {found}, not {version}"))
-            .hint("the version of package.yaml and spec.packageVersion must be the same"));
+            .hint("the version of package.yaml and spec.packageVersion must be the same")
+            .into());
     }
     for ignored in barbless_domain::deckhouse::ignored::conditions(&compiled.package) {
         tracing::warn!(target: "barbless::application", application = %context.instance.id, "{}", ignored.message);
@@ -64,14 +65,15 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
         context.instance.redactor.add_record(record, Some(&loaded.package));
     }
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
-    let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !context.instance.data().uninstalling;
+    let upgrades =
+        deployed.is_some_and(|record| record.package.1 != found) && !context.instance.intent().is_uninstalling();
     if upgrades
         && !context.instance.id.is_module()
         && let unmet @ [_, ..] = unmet_by(context, &loaded).as_slice()
     {
         let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
         let hint = "the installed version stays until the requirements of the new one are met";
-        return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) });
+        return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) }.into());
     }
     Box::pin(permission_approval::report_widening(context, &loaded.package, deployed)).await;
     // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
@@ -91,6 +93,11 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     data.recorded = hook_values;
     data.candidate = Some(Arc::new(loaded));
     Ok(facts)
+}
+
+/// As [`load`], for a command that cannot wait for an approval.
+pub(super) async fn load_now(context: &Arc<Context>, version: &str) -> Result<Loaded, Failure> {
+    load(context, version).await.map_err(|answer| super::into_failure(&answer))
 }
 
 /// A failure of the API server, which says nothing about the package or its settings.
@@ -211,15 +218,16 @@ pub(super) fn adopt(context: &Context) -> Result<(), Failure> {
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
     let patches = patches.only_of(&hooks);
-    let refused = context.instance.id.is_module() && data.wanted.is_null();
+    let desired = Arc::clone(&data.intent.desired);
+    let refused = context.instance.id.is_module() && desired.settings.is_null();
     let restore = |settings| {
         let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
         restored(package, settings, &patches)
     };
     // The settings of the object are meant for the version that it names.
-    let is_superseded =
-        data.wanted_version.as_ref().is_some_and(|it| *it != candidate.package.manifest.version.to_string());
-    let settings = if data.wanted.is_null() || is_superseded { &data.released_settings } else { &data.wanted };
+    let is_superseded = desired.version != candidate.package.manifest.version.to_string();
+    let settings =
+        if desired.settings.is_null() || is_superseded { &data.released_settings } else { &desired.settings };
     context.instance.redactor.add_settings(settings, Some(&candidate.package));
     let values = match restore(settings.clone()) {
         Ok((values, unfit)) if !refused => {
@@ -299,7 +307,7 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
     if package.enablers.is_empty() {
         return Ok(reasons);
     }
-    let settings = context.instance.data().wanted.clone();
+    let settings = context.instance.intent().desired.settings.clone();
     let own = values_of(Arc::clone(&package.package), settings, Patches::default(), None)
         .map_err(|problems| failure_of(&problems))?;
     let values = Arc::clone(&own.with_global(platform.global()).computed().values);
@@ -318,7 +326,7 @@ pub(super) async fn check_enabled(context: &Context, platform: &Platform) -> Res
 /// Checks the settings and computes the values.
 pub(super) async fn configure(context: &Arc<Context>, settings: Value) -> Result<(), Failure> {
     let mut helm_values = context.instance.data().helm_values.clone();
-    let take_over = context.instance.data().take_over;
+    let take_over = context.instance.intent().desired.take_over;
     if take_over {
         let history = records::read(context, true).await.map_err(transient)?;
         (helm_values, _) =
@@ -335,14 +343,14 @@ pub(super) async fn follow_helm_values(
     if context.instance.data().helm_values == *helm_values {
         return Ok(());
     }
-    let settings = context.instance.data().wanted.clone();
+    let settings = context.instance.intent().desired.settings.clone();
     Box::pin(configure_with(context, settings, helm_values)).await
 }
 
 /// Computes the values again with these values of hooks.
 pub(super) async fn replace_hook_values(context: &Arc<Context>, patches: Patches) -> Result<(), Failure> {
     context.instance.data().unrestored = Some(patches);
-    let settings = context.instance.data().wanted.clone();
+    let settings = context.instance.intent().desired.settings.clone();
     configure(context, settings).await
 }
 

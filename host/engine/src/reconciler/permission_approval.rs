@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::crd::PendingApproval;
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
-use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
+use barbless_domain::event::{Answer, Desired, Failure, Recorded};
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
+use barbless_domain::input::ApplicationInput;
 use barbless_domain::package::Package;
-use barbless_domain::release::conflict;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -40,28 +40,36 @@ impl Instance {
     }
 }
 
-/// Fails unless the package's request is approved or needs no approval.
-pub(super) async fn check(context: &Context, package: &Package) -> Result<(), Failure> {
-    let instance = &context.instance;
+/// The application's repository and all approvals, if its grant needs one.
+pub(super) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[Approval]>)>, Failure> {
     if !matches!(&instance.grants, Grants::Configured(trust) if trust.needs_approval()) {
-        return Ok(());
+        return Ok(None);
     }
     let unknown = |why: &str| Failure {
         retry_after_ms: Some(RETRY_MS),
         ..Failure::new("ApprovalsUnknown", format!("cannot list ApplicationApprovals: {why}"))
             .hint("install their CRD, and allow the operator to list and watch them")
     };
-    let (request, source) =
-        instance.approval_request(package).ok_or_else(|| unknown("only the operator reads them"))?;
+    let source = instance.approval_source.as_ref().ok_or_else(|| unknown("only the operator reads them"))?;
     let known = source.approvals.clone().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
     let approvals = known.ok_or_else(|| unknown("the operator is stopping"))?.map_err(|why| unknown(&why))?;
-    let version = package.manifest.version.to_string();
-    let checked = request.check(&version, &approvals);
-    if checked.as_ref().is_err_and(|it| it.reason == AWAITING_APPROVAL) {
-        let (id, permissions) = (request.id(), request.permissions.to_vec());
-        instance.data().pending_approval = Some(PendingApproval { id, version, permissions });
+    Ok(Some((&source.repository, approvals)))
+}
+
+/// Fails unless the package's request is approved or needs no approval.
+pub(super) async fn check(context: &Context, package: &Package) -> Result<(), Answer> {
+    let Some((repository, approvals)) = approvals(&context.instance).await? else { return Ok(()) };
+    let (manifest, application) = (&package.manifest, &context.instance.id);
+    let request =
+        ApprovalRequest { application, repository, package: &manifest.name, permissions: &manifest.permissions };
+    let version = manifest.version.to_string();
+    match request.check(&version, &approvals) {
+        Err(failure) if failure.reason == AWAITING_APPROVAL => {
+            let pending = PendingPermissions { id: request.id(), version, permissions: manifest.permissions.clone() };
+            Err(PendingDecision { failure, subject: PendingSubject::Permissions(pending) }.into())
+        }
+        checked => Ok(checked?),
     }
-    checked
 }
 
 /// Writes an Event if `asRequested` gives a package more than its predecessor had.
@@ -100,7 +108,7 @@ impl Handle {
         let nothing = || Failure::new("NothingToApprove", "nothing is waiting for approval");
         let (context, app) = (self.context.upgrade().ok_or_else(nothing)?, self.state());
         let Instance { id, bundles, grants, approval_source, .. } = &context.instance;
-        let pending = context.instance.data().pending_approval.clone();
+        let pending = app.pending_permissions().cloned();
         let (Some(pending), Some(desired), Some(source), Grants::Configured(trust)) =
             (pending, app.desired(), approval_source, grants)
         else {
@@ -134,11 +142,12 @@ impl Handle {
         );
         let services = Arc::new(Services { library: context.services.library.clone(), ..Services::clone(&temporary) });
         let desired = Desired { rollback_to: None, recorded: Recorded::default(), ..desired.clone() };
-        let (rules, take_over) = (conflict::read(&desired.field_conflicts)?, desired.take_over);
-        let mut run = Box::pin(dry_run(services, instance, desired)).await;
+        let take_over = desired.take_over;
+        let input = ApplicationInput { desired, options: Arc::unwrap_or_clone(app.intent().options) };
+        let mut run = Box::pin(dry_run(services, instance, input)).await;
         let foreseen = match &run.planned {
             Some(planned) => {
-                cluster.foresee_release(&planned.plan, &rules, take_over).await.map_err(cluster_failure)?
+                cluster.foresee_release(&planned.plan, &run.rules, take_over).await.map_err(cluster_failure)?
             }
             None => Vec::new(),
         };

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use barbless_domain::event::Failure;
+use barbless_domain::gate;
 use barbless_domain::grant::needs::{self, MissingPermission};
 use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
@@ -113,7 +114,7 @@ pub(super) async fn checked_plan(
     context: &Context,
     grant: &Grant,
     input: PlanInput<'_>,
-    mut missing: Vec<MissingPermission>,
+    missing: Vec<MissingPermission>,
 ) -> Result<Plan, Failure> {
     let id = &context.instance.id;
     let scopes = scopes(context, &input).await?;
@@ -130,16 +131,7 @@ pub(super) async fn checked_plan(
                 Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
             }
         })?;
-    let objects = plan.objects().chain(&plan.definitions).map(|it| (&it.target, &it.object, &it.source));
-    let hooks = plan.hooks.values().flatten().map(|it| (&it.target, &it.object, &it.source));
-    let applied: Vec<_> = objects.chain(hooks).collect();
-    missing
-        .extend(applied.iter().filter_map(|(target, _, file)| MissingPermission::of_rendered(id, grant, target, file)));
-    let extended = grant.extended(&missing);
-    for (target, object, _) in applied {
-        grant::allows_rendered(id, &extended, target, object).into_result().map_err(denied)?;
-    }
-    require(context, &missing)?;
+    require(context, &gate::missing_permissions(&plan, grant, &missing)?)?;
     Ok(plan)
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Record, SuspendedRelease, WriteCheck};
+use barbless_cluster::{HookWriter, Record, SuspendedRelease, WriteCheck};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
@@ -39,28 +39,36 @@ pub(super) async fn admit(
     Ok(())
 }
 
-/// Checks all objects and Helm hooks of a plan.
-pub(super) async fn check_plan(context: &Context, grant: &Grant, plan: &Plan) -> Result<(), Failure> {
+/// The violations of all objects and Helm hooks of a plan.
+pub(super) async fn violations_of_plan(
+    context: &Context,
+    grant: &Grant,
+    plan: &Plan,
+) -> Result<Vec<Violation>, Failure> {
     let hooks = plan.all_hooks().into_iter().map(|it| (&it.target, &it.object));
     let objects = Vec::from_iter(plan.objects().map(|it| (&it.target, &it.object)).chain(hooks));
-    check_manifests(context, grant, &objects, &[]).await
+    violations_of(context, grant, &objects, &[]).await
 }
 
-/// Checks objects that are applied together, beside those that the release already has. Unless they are shared, the apply
-/// fails if one belongs to somebody else.
-pub(super) async fn check_manifests(
+/// The violations of objects that are applied together, beside those that the release already has. Unless they are shared,
+/// the apply fails if one belongs to somebody else.
+pub(super) async fn violations_of(
     context: &Context,
     grant: &Grant,
     objects: &[(&ObjectRef, &Value)],
     existing: &[(&ObjectRef, &Value)],
-) -> Result<(), Failure> {
-    check(context, grant, Review::of_manifests(objects, existing), Origin::Manifests).await
+) -> Result<Vec<Violation>, Failure> {
+    violations(context, grant, Review::of_manifests(objects, existing)).await
 }
 
-/// The cluster for the operations of a package's hooks.
-pub(super) fn checked_cluster(context: &Arc<Context>, package: &LoadedPackage) -> Cluster {
+/// The writer for the operations of a package's hooks.
+pub(super) fn hook_writer(context: &Arc<Context>, package: &LoadedPackage) -> HookWriter {
     let (grant, version) = (package.grant.clone(), package.package.manifest.version.to_string());
-    context.services.cluster.with_write_check(Arc::new(OperationCheck { context: Arc::clone(context), grant, version }))
+    HookWriter::new(
+        &context.services.cluster,
+        &context.instance.id,
+        Arc::new(OperationCheck { context: Arc::clone(context), grant, version }),
+    )
 }
 
 struct OperationCheck {
@@ -77,11 +85,13 @@ impl WriteCheck for OperationCheck {
         after: &'a Value,
     ) -> BoxFuture<'a, Result<(), Failure>> {
         let review = Review::of_change(target, before, after);
-        Box::pin(check(&self.context, &self.grant, review, Origin::Hook(&self.version)))
+        Box::pin(async move {
+            decide(&self.context, violations(&self.context, &self.grant, review).await?, &self.version).await
+        })
     }
 }
 
-async fn check(context: &Context, grant: &Grant, review: Review<'_>, origin: Origin<'_>) -> Result<(), Failure> {
+async fn violations(context: &Context, grant: &Grant, review: Review<'_>) -> Result<Vec<Violation>, Failure> {
     let needs = context.services.cluster.policy_needs(&context.instance.id, &review).await.map_err(cluster_failure)?;
     let policy = context.instance.grants.policy();
     let mut violations = Vec::new();
@@ -92,6 +102,12 @@ async fn check(context: &Context, grant: &Grant, review: Review<'_>, origin: Ori
         };
         violations.extend(policy.violation((&context.instance.id, grant), &source.to_string(), &need, live.as_ref()));
     }
+    Ok(violations)
+}
+
+/// Decides on the violations of a hook of this version.
+async fn decide(context: &Context, mut violations: Vec<Violation>, version: &str) -> Result<(), Failure> {
+    let (policy, origin) = (context.instance.grants.policy(), Origin::Hook(version));
     if permissions::purpose(context).is_some() {
         permissions::require(context, &Vec::from_iter(violations.iter().filter_map(Violation::missing_permission)))?;
         violations.retain(|it| it.missing_permission().is_none());
@@ -110,7 +126,7 @@ async fn live_object(context: &Context, target: &ObjectRef, is_referenced: bool)
     }
 }
 
-async fn warn(context: &Context, warning: Option<Failure>) {
+pub(super) async fn warn(context: &Context, warning: Option<Failure>) {
     let Some(Failure { message, hint, .. }) = warning else { return };
     let text = format!("{}; {}", message.replace('\n', "; "), hint.unwrap_or_default());
     let is_new = {

@@ -89,12 +89,12 @@ pub(super) fn values(history: &[Record], suspended: Option<SuspendedRelease>) ->
     }
 }
 
-/// Saves what the release needs to resume after its records are deleted.
-pub(super) async fn save_for_resume(context: &Context, history: &[Record]) -> Result<(), Failure> {
+/// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.
+pub(super) async fn save_for_resume(context: &Context, history: &[Record]) -> Result<bool, Failure> {
     let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
-    let Some(mut release) = release else { return Ok(()) };
+    let Some(mut release) = release else { return Ok(false) };
     if let Some(values) = context.instance.data().valid_values() {
         release.hook_values = values.patches().clone();
     }
-    context.services.cluster.save_suspended_release(&context.instance.id, &release).await.map_err(cluster_failure)
+    context.services.cluster.save_release_state(&context.instance.id, &release).await.map_err(cluster_failure)
 }

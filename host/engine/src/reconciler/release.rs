@@ -1,21 +1,26 @@
-//! Rendering, applying, removing; and looking whether everything is still there.
+//! Rendering, applying, rolling back; and looking whether everything is still there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{AfterRemoval, Change, DeployError, NewRevision, Progress, Record, ReleaseOptions};
+use barbless_cluster::{Change, DeployError, NewRevision, Progress, Record, ReleaseOptions};
+use barbless_domain::approval::APPROVAL_REQUIRED;
+use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Event, Failure, Released, Rendered};
+use barbless_domain::gate::{AdmittedPlan, DataAtRisk, PlanFindings};
+use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::input::Intent;
 use barbless_domain::limits;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
-    self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseIdentity, ReleaseStatus, RemovalInput,
-    conflict, history,
+    self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict,
+    data_loss, history, schema_fields,
 };
 use barbless_domain::values::{self, Patches};
 use barbless_health::readiness;
@@ -24,11 +29,12 @@ use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::adoption::Adoption;
+use super::adoption::{self, Adoption};
+use super::gate::{self, PlanOrigin, Proposal};
 use super::instance::Instance;
 use super::manifests::ReleaseRenderer;
 use super::render::default_release_name;
-use super::{Context, delete_hooks, generated, health, maintenance, permissions, policy, records, terminating};
+use super::{Context, executor, generated, health, maintenance, permissions, policy, records, terminating};
 use crate::progress::Notice;
 
 /// Field manager of everything that is rendered.
@@ -41,6 +47,8 @@ const PROGRESS: usize = 256;
 pub struct Planned {
     /// The plan.
     pub plan: Arc<Plan>,
+    /// The same plan, with what the gate needs.
+    pub(super) proposal: Proposal,
     /// The last revision.
     pub last: Option<Record>,
     /// Objects of it that are gone.
@@ -53,10 +61,8 @@ pub struct Planned {
     next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.
     resumes: bool,
-    /// Whether the plan has the maintenance label.
-    maintenance: bool,
     /// Conflict rules that apply after the user's.
-    pub restoring_rules: Vec<conflict::Rule>,
+    restoring_rules: Vec<conflict::Rule>,
     /// What the plan is compared with.
     released: Option<Released>,
     /// Whether a process ended before it superseded the previous revision.
@@ -64,6 +70,47 @@ pub struct Planned {
 }
 
 impl Planned {
+    /// Whether the plan equals the deployed revision.
+    pub(super) fn is_deployed(&self) -> bool {
+        self.released.as_ref().is_some_and(|last| last.deployed && last.digest == self.plan.digest)
+    }
+
+    /// The conflict rules of its apply.
+    pub(super) fn conflict_rules(&self, intent: &Intent) -> Result<Vec<conflict::Rule>, Failure> {
+        intent.conflict_rules(&self.plan, &self.restoring_rules, self.is_deployed())
+    }
+
+    /// Passes the gate, and returns the identity of the new revision too.
+    pub(super) async fn admit(
+        &self,
+        context: &Context,
+        intent: &Intent,
+    ) -> Result<(AdmittedPlan, ReleaseIdentity), Answer> {
+        let (package, mut identity) = (context.instance.current()?, self.identity.clone());
+        let incomplete = self
+            .last
+            .as_ref()
+            .map(|last| data_loss::without_template(&self.plan, &package.package, &last.package.1, &last.objects));
+        let (incomplete, mut at_risk) = (incomplete.unwrap_or_default(), DataAtRisk::default());
+        // A module has applied its CRDs before its first hook.
+        for definition in self.plan.definitions.iter().filter(|_| !context.instance.id.is_module()) {
+            let live = Box::pin(context.services.cluster.get(&definition.target)).await.map_err(cluster_failure)?;
+            let dropped = schema_fields::replace(&mut identity.own_definitions, live.as_ref(), &definition.object);
+            if let Some(live) = live.filter(|_| !dropped.is_empty()) {
+                let uid = live["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
+                at_risk.narrowed.insert(definition.target.clone(), (uid, dropped));
+            }
+        }
+        let data = Box::pin(gate::data_at_risk(context, intent, &self.plan, &incomplete, at_risk)).await?;
+        let admitted = Box::pin(self.proposal.admit(context, data)).await.map_err(|mut answer| {
+            if let Some(failure) = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED && !incomplete.is_empty()) {
+                failure.message += "; cause: templates are missing from the package (if its folder is incomplete, repair it and restart the operator)";
+            }
+            answer
+        })?;
+        Ok((admitted, identity))
+    }
+
     /// What the domain has to know.
     pub(super) fn facts(&self) -> Rendered {
         Rendered {
@@ -90,7 +137,8 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     let mut identity = stored
         .unwrap_or_else(|| ReleaseIdentity::new(default_release_name(&package.package, id.namespace(), id.name())));
     super::package::follow_helm_values(context, &identity.helm_values).await?;
-    let adoption = Adoption::pending(context, &history).await?;
+    let intent = context.instance.intent();
+    let adoption = Adoption::pending(&intent, &history)?;
     let state = generated::load(context, &history, suspended, &mut identity).await?;
     let renderer = ReleaseRenderer { context, package: &package, history: &history, identity: &identity, action };
     let mut made = match &adoption {
@@ -126,19 +174,24 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         definitions: input.definitions.clone(),
         ..input
     });
-    let plan = permissions::checked_plan(context, &package.grant, input, made.missing).await?;
-    Box::pin(policy::check_plan(context, &package.grant, &plan)).await?;
+    let proposal = Box::pin(propose(context, PlanOrigin::of(&package), input, made.missing)).await?;
+    Box::pin(proposal.authorize(context)).await?;
+    let plan = Arc::clone(&proposal.plan);
     identity.exemptions = Some(context.instance.data().exemptions.clone());
     identity.requested_permissions = Some(package.package.manifest.permissions.clone());
+    let applied = history.iter().flat_map(|it| &it.objects).chain(plan.objects());
+    identity.claim_templates.extend(applied.flat_map(|it| data_loss::claim_templates(&it.object)));
     identity.module_repository.clone_from(&context.instance.module_repository);
     let unlabelled = match unlabelled {
-        Some(input) => Box::pin(self::plan(context, &package.grant, input)).await?.digest,
+        Some(input) => Box::pin(permissions::checked_plan(context, &package.grant, input, Vec::new())).await?.digest,
         None => plan.digest.clone(),
     };
     let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
     release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
     if let Some(adoption) = adoption {
         Box::pin(adoption.check(context, &plan)).await?;
+    } else if take_over && deployed.is_none() {
+        Box::pin(adoption::check_unrecorded(cluster, &intent, &plan)).await?;
     }
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {
@@ -147,11 +200,11 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         _ => Vec::new(),
     };
     Ok(Planned {
-        maintenance,
         restoring_rules: maintenance::restoring_rules(&history, &plan, maintenance),
         released: maintenance::released(&history, &plan, &unlabelled, maintenance),
         several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
-        plan: Arc::new(plan),
+        plan,
+        proposal,
         last: history.pop(),
         missing,
         notes: made.notes,
@@ -163,12 +216,6 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
 
 /// Renders with the current values and makes the plan.
 pub(super) async fn render(context: &Arc<Context>, maintenance: bool, take_over: bool) -> Result<Rendered, Failure> {
-    if context.instance.data().drift.is_none() {
-        super::drift::report_edits(context, Vec::new()).await;
-    } else {
-        // The rules may have changed.
-        let _ = context.events.send(Event::ObjectsTouched).await;
-    }
     let mut planned = planned(context, maintenance, take_over).await?;
     if let Some(last) =
         planned.last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed)
@@ -242,67 +289,34 @@ fn action(history: &[Record]) -> ReleaseAction {
     }
 }
 
-/// Makes a plan, and asks the grant for all that it applies.
-pub(super) async fn plan(context: &Context, grant: &Grant, input: PlanInput<'_>) -> Result<Plan, Failure> {
-    permissions::checked_plan(context, grant, input, Vec::new()).await
+/// Makes a plan, and finds out what the gate has to know about it. `missing` is what `lookup` lacked.
+pub(super) async fn propose(
+    context: &Context,
+    origin: PlanOrigin,
+    input: PlanInput<'_>,
+    missing: Vec<MissingPermission>,
+) -> Result<Proposal, Failure> {
+    // The grant comes first: nothing is read for an object that the package may not write.
+    let plan = permissions::checked_plan(context, &origin.grant, input, missing.clone()).await?;
+    let violations = Box::pin(policy::violations_of_plan(context, &origin.grant, &plan)).await?;
+    Ok(Proposal { plan: Arc::new(plan), origin, findings: PlanFindings { missing, violations } })
 }
 
-/// What an operator decided about an apply.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Decisions<'a> {
-    /// What Helm installed under the same name becomes ours.
-    pub(super) take_over: bool,
-    /// What is done about fields of other managers: a YAML document, empty for nothing.
-    pub(super) field_conflicts: &'a str,
+#[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
+pub(super) fn deploy_failure(error: DeployError) -> Answer {
+    if error.is_cancelled() {
+        return Answer::Cancelled;
+    }
+    Answer::Failed(Failure { hint: error.hint().map(str::to_owned), ..Failure::new(error.reason(), error.chain()) })
 }
 
 /// Applies the plan that was made last.
-pub(super) async fn apply(context: &Arc<Context>, decisions: Decisions<'_>, token: &CancellationToken) -> Answer {
-    answer(apply_planned(context, decisions, token).await)
-}
-
-fn answer(result: Result<(), Stopped>) -> Answer {
-    match result {
-        Ok(()) => Answer::Done,
-        Err(Stopped::Cancelled) => Answer::Cancelled,
-        Err(Stopped::Failed(failure)) => Answer::Failed(failure),
-    }
-}
-
-enum Stopped {
-    Cancelled,
-    Failed(Failure),
-}
-
-impl From<Failure> for Stopped {
-    fn from(failure: Failure) -> Self {
-        Self::Failed(failure)
-    }
-}
-
-impl From<DeployError> for Stopped {
-    fn from(error: DeployError) -> Self {
-        if error.is_cancelled() {
-            return Self::Cancelled;
-        }
-        Self::Failed(Failure {
-            reason: error.reason().to_owned(),
-            message: error.chain(),
-            hint: error.hint().map(str::to_owned),
-            retry_after_ms: None,
-        })
-    }
-}
-
-async fn apply_planned(
-    context: &Arc<Context>,
-    decisions: Decisions<'_>,
-    token: &CancellationToken,
-) -> Result<(), Stopped> {
+pub(super) async fn apply(context: &Arc<Context>, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
     let package = context.instance.current()?;
     let Some(planned) = context.instance.data().planned.clone() else {
         return Err(Failure::new("InternalError", "nothing was rendered").into());
     };
+    let (admitted, identity) = Box::pin(planned.admit(context, intent)).await?;
     let computed = context.instance.data().values.as_ref().map(|values| values.computed().clone());
     let (_, settings) = context.instance.documents();
     let patches = patches(context);
@@ -321,14 +335,10 @@ async fn apply_planned(
         set_aside: None,
         seed: planned.identity.seed.as_deref(),
         patches: &patches,
-        take_over: decisions.take_over,
+        take_over: intent.desired.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    let mut rules = planned.restoring_rules.clone();
-    if planned.released.as_ref().is_some_and(|last| last.deployed && last.digest == planned.plan.digest) {
-        rules.extend(context.instance.data().drift.iter().flat_map(|it| it.recreation_rules(&planned.plan.objects)));
-    }
-    deploy(context, &planned.plan, revision, Some(&planned.identity), decisions, &rules, token).await?;
+    deploy(context, &admitted, revision, Some(identity), planned.conflict_rules(intent)?, token).await?;
     if planned.resumes
         && let Err(error) = context.services.cluster.delete_suspended_release(&context.instance.id).await
     {
@@ -339,46 +349,57 @@ async fn apply_planned(
     Ok(())
 }
 
-/// Makes the objects those of an earlier revision again. Nothing is rendered.
-pub(super) async fn roll_back(
-    context: &Arc<Context>,
-    history: &[Record],
-    revision: u32,
-    decisions: Decisions<'_>,
-    token: &CancellationToken,
-) -> Answer {
-    answer(roll_back_to(context, history, revision, decisions, token).await)
+/// A rollback that has not passed the gate yet.
+struct PreparedRollback<'a> {
+    proposal: Proposal,
+    target: &'a Record,
+    last: &'a Record,
+    patches: Patches,
+    restoring_rules: Vec<conflict::Rule>,
 }
 
-async fn roll_back_to(
+async fn prepare_rollback<'a>(
     context: &Arc<Context>,
-    history: &[Record],
+    intent: &Intent,
+    history: &'a [Record],
     revision: u32,
-    decisions: Decisions<'_>,
-    token: &CancellationToken,
-) -> Result<(), Stopped> {
+) -> Result<PreparedRollback<'a>, Answer> {
     let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
         return Err(Failure::new("NoSuchRevision", format!("there is no revision {revision} any more")).into());
     };
     // A process that finds a request for a rollback when it starts has no package in force yet.
-    let (grant, patches) = match context.instance.current() {
-        Ok(package) => (package.grant.clone(), patches(context)),
+    let (grant, requested, patches) = match context.instance.current() {
+        Ok(package) => {
+            let manifest = &package.package.manifest;
+            let is_loaded = manifest.version.to_string() == target.package.1;
+            match target.identity().and_then(|it| it.requested_permissions).filter(|_| !is_loaded) {
+                // Anybody who may write Secrets could put a request into an unsigned record.
+                Some(requested) if target.is_signed() => {
+                    (context.instance.grant_for(&requested), requested, patches(context))
+                }
+                recorded => {
+                    (package.grant.clone(), recorded.unwrap_or_else(|| manifest.permissions.clone()), patches(context))
+                }
+            }
+        }
         Err(_) => {
-            let source = context.instance.bundles.fetch(&target.package.1).await?;
+            let fetched = context.instance.bundles.fetch(&target.package.1).await;
+            let source =
+                fetched.map_err(|it| if is_unverified(&it) { Answer::Refused(it) } else { Answer::Failed(it) })?;
             let (compiled, _) = context.services.library.open(&context.services.sandbox, source).await?;
-            policy::admit(context, &compiled.package.manifest.name, history, None).await?;
-            (context.instance.grant(&compiled.package), Record::patches_of(history))
+            let manifest = &compiled.package.manifest;
+            policy::admit(context, &manifest.name, history, None).await?;
+            (context.instance.grant(&compiled.package), manifest.permissions.clone(), Record::patches_of(history))
         }
     };
-    let previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
-    // A requested rollback is refused in maintenance. One that holds is reapplied with the label of the last render.
-    let maintenance = context.instance.data().planned.as_ref().is_some_and(|planned| {
-        planned.maintenance
-            && planned
-                .released
-                .as_ref()
-                .is_some_and(|it| it.revision == revision && it.holds_against(&planned.plan.digest))
-    });
+    let mut previous = context.services.cluster.inventory_of(history).await.map_err(cluster_failure)?;
+    if intent.is_rollback_automatic(revision) {
+        // Nobody is there to approve a deletion, and the failed version must not keep running for that reason.
+        previous.iter_mut().for_each(|it| it.keep |= data_loss::holds_data(&it.target.gvk));
+    }
+    // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
+    let maintenance =
+        intent.desired.maintenance && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
     let input = PlanInput {
         application: &context.instance.id,
         package: &target.package.0,
@@ -389,15 +410,44 @@ async fn roll_back_to(
         maintenance,
         skip_hooks: false,
     };
-    // The grant may have changed since that revision.
-    let plan = Arc::new(plan(context, &grant, input).await?);
-    Box::pin(policy::check_plan(context, &grant, &plan)).await?;
-    Box::pin(super::approval::check(context, &plan, &[])).await?;
+    let (package, version) = target.package.clone();
+    let proposal =
+        Box::pin(propose(context, PlanOrigin { package, version, requested, grant }, input, Vec::new())).await?;
+    let restoring_rules = maintenance::restoring_rules(history, &proposal.plan, maintenance);
+    Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })
+}
+
+/// For a preview: the plan that restores a rollback that holds, in place of the rendered one.
+pub(super) async fn restoration(
+    context: &Arc<Context>,
+    intent: &Intent,
+    rendered: Planned,
+    revision: u32,
+) -> Result<Planned, Answer> {
+    let history = records::history(context).await?;
+    let PreparedRollback { proposal, restoring_rules, .. } =
+        Box::pin(prepare_rollback(context, intent, &history, revision)).await?;
+    Ok(Planned { plan: Arc::clone(&proposal.plan), proposal, restoring_rules, ..rendered })
+}
+
+/// Makes the objects those of an earlier revision again. Nothing is rendered.
+pub(super) async fn roll_back(
+    context: &Arc<Context>,
+    intent: &Intent,
+    history: &[Record],
+    revision: u32,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
+    let PreparedRollback { proposal, target, last, patches, restoring_rules } =
+        Box::pin(prepare_rollback(context, intent, history, revision)).await?;
+    let plan = &proposal.plan;
+    let data = Box::pin(gate::data_at_risk(context, intent, plan, &[], DataAtRisk::default())).await?;
+    let admitted = Box::pin(proposal.admit(context, data)).await?;
     // If the version goes back too, there is nothing to hold against, and a later upgrade must not be taken for that.
-    let is_wanted = context.instance.data().wanted_version.as_ref() == Some(&target.package.1);
+    let is_wanted = intent.desired.version == target.package.1;
     let follows_version = is_wanted && (last.package.1 != target.package.1 || last.rollback_of == Some(revision));
     let revision = NewRevision {
-        plan: &plan,
+        plan,
         action: history::Action::Rollback,
         package_version: &target.package.1,
         settings: &target.settings,
@@ -410,31 +460,35 @@ async fn roll_back_to(
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
-        take_over: decisions.take_over,
+        take_over: false,
         kept_revisions: history::KEPT_REVISIONS,
     };
-    let rules = maintenance::restoring_rules(history, &plan, maintenance);
-    deploy(context, &plan, revision, Record::identity_of(history).as_ref(), decisions, &rules, token).await
+    let rules = intent.conflict_rules(
+        plan,
+        &restoring_rules,
+        last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
+    )?;
+    let mut identity = Record::identity_of(history);
+    if let Some(identity) = &mut identity {
+        identity.requested_permissions = Some(proposal.origin.requested.clone());
+    }
+    deploy(context, &admitted, revision, identity, rules, token).await
 }
 
 /// Applies a plan as a new revision.
 async fn deploy(
     context: &Arc<Context>,
-    plan: &Arc<Plan>,
+    admitted: &AdmittedPlan,
     revision: NewRevision<'_>,
-    identity: Option<&ReleaseIdentity>,
-    decisions: Decisions<'_>,
-    restoring_rules: &[conflict::Rule],
+    mut identity: Option<ReleaseIdentity>,
+    rules: Vec<conflict::Rule>,
     token: &CancellationToken,
-) -> Result<(), Stopped> {
-    let mut rules = conflict::read(decisions.field_conflicts)?;
-    rules.extend(context.instance.data().drift.iter().flat_map(|it| it.apply_rules(&plan.objects)));
-    rules.extend_from_slice(restoring_rules);
+) -> Result<(), Answer> {
+    let plan = admitted.plan();
     let (options, told) = listened_to(context, limits::APPLY_DEADLINE, token);
     let options = ReleaseOptions { rules, ..options };
     let redactor = &context.instance.redactor;
     // A rollback applies objects and settings that this process has not rendered.
-    let mut identity = identity.cloned();
     if let Some(identity) = &mut identity {
         redactor.add_paths(&identity.secret_settings);
         identity.secret_settings = redactor.paths();
@@ -445,11 +499,10 @@ async fn deploy(
     redactor.add_objects(plan.objects().map(|it| &it.object));
     let settings = context.instance.data().public_settings(revision.settings, identity);
     context.instance.data().lasting = None;
-    let result =
-        context.services.cluster.deploy_with_identity(&context.instance.id, revision, identity, &options).await;
+    let result = Box::pin(executor::deploy(&context.services.cluster, admitted, revision, identity, &options)).await;
     drop(options);
     told.await;
-    result?;
+    result.map_err(deploy_failure)?;
     context.instance.data().lasting = Some(lasting(plan.inventory()));
     context.instance.data().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
     health::watch(context, &plan.digest, &plan.objects);
@@ -553,51 +606,13 @@ pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
     Ok(u32::try_from(missing.len() + usize::from(is_due)).unwrap_or(u32::MAX))
 }
 
-/// Deletes the objects of the release and waits until they are observed gone.
-pub(super) async fn uninstall(context: &Arc<Context>, skip_hooks: bool, token: &CancellationToken) -> Answer {
-    if terminating::applies(context).await {
-        return answer(Box::pin(terminating::uninstall(context, token)).await.map_err(Stopped::from));
-    }
-    answer(uninstall_release(context, skip_hooks, token).await)
-}
-
-async fn uninstall_release(context: &Arc<Context>, skip_hooks: bool, token: &CancellationToken) -> Result<(), Stopped> {
-    let cluster = &context.services.cluster;
-    let history = records::history(context).await?;
-    let Some(mut record) = history.last().cloned() else { return Ok(()) };
-    if !skip_hooks {
-        Box::pin(delete_hooks::check(context, &record)).await?;
-    }
-    records::save_for_resume(context, &history).await?;
-    let inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
-    let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
-    health::stop(context);
-    context.instance.data().lasting = None;
-    let mut hooks = record.hooks();
-    let verified = if skip_hooks { Vec::new() } else { delete_hooks::verify(context, &mut hooks).await };
-    let cluster = cluster.with_verified_hooks(verified);
-    let removal = release::plan_removal(&RemovalInput {
-        application: &context.instance.id,
-        package: &record.package.0,
-        inventory: &inventory,
-        defined: &record.defined(),
-        hooks: &hooks,
-        skip_hooks,
-    });
-    let owner = &context.services.owner;
-    let result = cluster.remove_release(&removal, &mut record, owner, AfterRemoval::Forget, &options).await;
-    drop(options);
-    told.await;
-    result?;
-    Ok(())
-}
-
 /// Deletes the orphans that the values of the package list.
 pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
     // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
     let list_is_unknown = {
         let data = context.instance.data();
-        data.valid_values().is_none() && (data.wanted.is_null() || data.wanted.get("orphanResources").is_some())
+        let wanted = &data.intent.desired.settings;
+        data.valid_values().is_none() && (wanted.is_null() || wanted.get("orphanResources").is_some())
     };
     if list_is_unknown {
         tracing::warn!(application = %context.instance.id, "orphan resources are not deleted: the settings are invalid or missing");

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::EventType;
-use barbless_cluster::crd::Url;
+use barbless_cluster::crd::{PendingApproval, Url};
 use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
-use barbless_domain::grant::approval::AWAITING_APPROVAL;
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::status::{Milestone, Status, StatusCondition};
@@ -17,12 +16,13 @@ use tokio::sync::watch;
 use super::Context;
 use super::release::cluster_failure;
 use crate::redaction::Redactor;
+use crate::state::State;
 
 /// First and longest pause after a status could not be written.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
 
 /// Writes the newest status, again and again until the API server has it. Ends with the application.
-pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::Receiver<Option<Status>>) {
+pub(super) async fn write_statuses(context: Arc<Context>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
     let mut pause = PAUSE.0;
     let mut announced = None;
     let mut written: Option<(Status, tokio::time::Instant)> = None;
@@ -35,7 +35,7 @@ pub(super) async fn write_statuses(context: Arc<Context>, mut statuses: watch::R
             let Some(status) = newest(&mut statuses, last).await else { break };
             // A step that was written down is never taken back by an older status.
             let step = context.instance.deletion_step.lock().await;
-            let mut shown = shown(&context, &status);
+            let mut shown = shown(&context, &state, &status);
             if let Some(step) = *step {
                 shown.deletion_step = Some(step.as_str().to_owned());
             }
@@ -82,23 +82,31 @@ async fn newest(
     }
 }
 
-fn shown(context: &Context, status: &Status) -> barbless_cluster::ApplicationStatus {
-    let mut status = status.clone();
-    if let Ok(current) = context.instance.current() {
-        status.conditions.extend(barbless_domain::deckhouse::ignored::conditions(&current.package));
-    }
-    status.conditions.extend(context.instance.bundles.verification().map(|outcome| {
+/// The conditions that describe the package.
+pub(super) fn package_conditions(context: &Context) -> Vec<StatusCondition> {
+    let current = context.instance.current();
+    let mut conditions =
+        Vec::from_iter(current.iter().flat_map(|it| barbless_domain::deckhouse::ignored::conditions(&it.package)));
+    conditions.extend(context.instance.bundles.verification().map(|outcome| {
         let (status, reason, message) = match outcome {
             Ok(signer) => ("True", "Succeeded".to_owned(), signer),
             Err(failure) => ("False", failure.reason, failure.message),
         };
         StatusCondition { kind: VERIFIED.to_owned(), status: status.to_owned(), reason, message }
     }));
-    let mut shown = barbless_cluster::ApplicationStatus::from(&status);
-    // A deletion waits for it too.
-    if status.summary.state == AWAITING_APPROVAL || status.summary.message.starts_with(AWAITING_APPROVAL) {
-        shown.pending_approval.clone_from(&context.instance.data().pending_approval);
-    }
+    conditions
+}
+
+fn shown(context: &Context, state: &State, status: &Status) -> barbless_cluster::ApplicationStatus {
+    let mut shown = barbless_cluster::ApplicationStatus::from(status);
+    state.read(|app| {
+        shown.pending_deletion = app.pending_deletion().map(Into::into);
+        shown.pending_approval = app.pending_permissions().cloned().map(|it| PendingApproval {
+            id: it.id,
+            version: it.version,
+            permissions: it.permissions,
+        });
+    });
     if let Some((settings, endpoints)) =
         context.instance.data().published.clone().filter(|_| status.current_version.is_some())
     {
@@ -156,11 +164,6 @@ pub(super) async fn persist_deletion(context: &Context, step: DeletionStep) -> R
     context.services.cluster.persist_deletion_step(&context.instance.id, step).await.map_err(cluster_failure)?;
     *written = Some(step);
     Ok(())
-}
-
-/// Lets the `Application` go.
-pub(super) async fn remove_finalizer(context: &Context) -> Result<(), Failure> {
-    context.services.cluster.remove_finalizer(&context.instance.id).await.map(|_| ()).map_err(cluster_failure)
 }
 
 #[cfg(test)]

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::input::Intent;
 use barbless_domain::release::{ReleaseStatus, history};
 use barbless_domain::request::ROLLBACK_TO;
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
-use super::release::{self, Decisions, cluster_failure};
+use super::release::{self, cluster_failure};
 
 /// Finds out which revision "the one before the last" is and writes its number into the request. A process that goes on
 /// after this one would otherwise count from the revision that the rollback makes.
@@ -29,8 +30,8 @@ pub(super) async fn pin_rollback(context: &Context) -> Result<Answer, Failure> {
 /// Makes the objects those of an earlier revision again.
 pub(super) async fn roll_back(
     context: &Arc<Context>,
+    intent: &Intent,
     revision: u32,
-    field_conflicts: &str,
     token: &CancellationToken,
 ) -> Answer {
     let history = match super::records::history(context).await {
@@ -53,8 +54,7 @@ pub(super) async fn roll_back(
     if let Err(failure) = super::generated::check_rollback(&history, revision) {
         return Answer::Refused(failure);
     }
-    let decisions = Decisions { take_over: false, field_conflicts };
-    release::roll_back(context, &history, revision, decisions, token).await
+    Box::pin(release::roll_back(context, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
 }
 
 /// Takes the request off, unless it is another one by now.

@@ -1,12 +1,11 @@
 //! Reads and watches the sources of `spec.settingsFrom`, and gives the loop the merged settings.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
-use barbless_domain::drift::DriftPolicy;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
+use barbless_domain::input::{ApplicationInput, ApplicationOptions};
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
 use barbless_domain::values::SETTINGS;
 use futures::StreamExt as _;
@@ -62,6 +61,9 @@ async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Re
 pub struct SpecObserver {
     handle: Handle,
     desired: Desired,
+    options: ApplicationOptions,
+    /// Set while it is unknown whether the deletion of this object keeps its release.
+    undecided: Option<SeenApplication>,
     sources: Vec<SettingsSource>,
     /// The last merge of the current spec, if it succeeded. It outlasts an outage of the API server.
     merged: Option<Value>,
@@ -71,8 +73,8 @@ pub struct SpecObserver {
 
 impl SpecObserver {
     pub fn new(handle: Handle) -> Self {
-        let (desired, sources, merged, changes, retry_at) = Default::default();
-        Self { handle, desired, sources, merged, changes, retry_at }
+        let (desired, options, undecided, sources, merged, changes, retry_at) = Default::default();
+        Self { handle, desired, options, undecided, sources, merged, changes, retry_at }
     }
 
     pub async fn observe(&mut self, seen: &SeenApplication) {
@@ -84,10 +86,10 @@ impl SpecObserver {
         if desired.generation != self.desired.generation {
             self.merged = None;
         }
-        if let Some(context) = self.handle.context.upgrade() {
-            let policy = DriftPolicy::of(&serde_json::json!(seen.application.spec.drift_detection));
-            context.instance.data().drift = policy.map(Arc::new);
+        if desired.deleting && (!self.desired.deleting || self.undecided.is_some()) {
+            self.undecided = Some(seen.clone());
         }
+        self.options = seen.options();
         if sources != self.sources
             && let Some(context) = self.handle.context.upgrade()
         {
@@ -113,6 +115,16 @@ impl SpecObserver {
     pub async fn refresh(&mut self) {
         self.retry_at = None;
         let Some(context) = self.handle.context.upgrade() else { return };
+        if let Some(seen) = &self.undecided {
+            match Box::pin(context.services.cluster.retention(seen)).await {
+                Ok(retention) => (self.options.retention, self.undecided) = (retention, None),
+                Err(error) => {
+                    tracing::warn!(application = %seen.id, error = error.chain(), "the deletion waits: cannot tell whether it keeps the release");
+                    self.retry_at = Some(Instant::now() + RETRY);
+                    return;
+                }
+            }
+        }
         let mut desired = self.desired.clone();
         match Box::pin(resolve(&context.services.cluster, &context.instance, &self.sources, &desired.settings)).await {
             Ok(settings) => self.merged = Some(settings),
@@ -125,6 +137,6 @@ impl SpecObserver {
             }
         }
         desired.settings = self.merged.clone().unwrap_or_default();
-        self.handle.send(Event::Observed(desired)).await;
+        self.handle.send(Event::Input(Box::new(ApplicationInput { desired, options: self.options.clone() }))).await;
     }
 }

@@ -129,6 +129,7 @@ fn name(effect: &Effect) -> &'static str {
         Effect::Render { .. } => "helm.render",
         Effect::Apply { .. } => "release.apply",
         Effect::CheckDrift { .. } => "release.check_drift",
+        Effect::CorrectDrift { .. } => "release.correct_drift",
         Effect::Rollback { .. } => "release.rollback",
         Effect::Uninstall { .. } => "release.uninstall",
         Effect::Purge { .. } => "orphans.purge",
@@ -137,6 +138,8 @@ fn name(effect: &Effect) -> &'static str {
         | Effect::PersistDeletion { .. }
         | Effect::PersistSuspension { .. }
         | Effect::RemoveFinalizer { .. }
+        | Effect::ClearApproval { .. }
+        | Effect::Warn(_)
         | Effect::Signal(_)
         | Effect::Cancel { .. }
         | Effect::WriteStatus(_) => "application.update",

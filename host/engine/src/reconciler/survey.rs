@@ -23,20 +23,20 @@ pub async fn survey(
     settings: Value,
 ) -> (Vec<Permission>, Result<(), Failure>) {
     let (events, _inbox) = super::inbox::channel(1);
-    instance.data().wanted = settings.clone();
+    instance.set_settings(version, settings.clone());
     let context = Arc::new(Context { services, instance, events, objects: Arc::default() });
     let result = Box::pin(exercise(&context, version, settings)).await;
     (context.instance.auto_grant.as_ref().map(|it| it.granted().clone()).unwrap_or_default(), result)
 }
 
 async fn exercise(context: &Arc<Context>, version: &str, settings: Value) -> Result<(), Failure> {
-    package::load(context, version).await?;
+    package::load_now(context, version).await?;
     package::adopt(context)?;
     if context.instance.id.is_module() {
         // The scope of the module's own kinds is known only with its CRDs, so its bindings are checked again.
         context.instance.auto_grant.iter().for_each(|it| it.granted().clear());
-        Box::pin(crds::ensure(context)).await?;
-        package::load(context, version).await?;
+        Box::pin(crds::ensure(context)).await.map_err(|it| super::into_failure(&it))?;
+        package::load_now(context, version).await?;
         package::adopt(context)?;
         webhooks(context).await?;
     }

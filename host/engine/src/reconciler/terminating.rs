@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::event::{Answer, Failure};
+use barbless_domain::event::{Answer, Event, Failure};
+use barbless_domain::gate::DataAtRisk;
+use barbless_domain::input::Intent;
 use barbless_domain::limits;
 use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
 use tokio_util::sync::CancellationToken;
 
 use super::release::{cluster_failure, listened_to};
-use super::{Context, health, report};
+use super::{Context, executor, gate, health, report};
 
 const FORBIDDEN: &str = "Forbidden";
 
@@ -21,21 +23,17 @@ pub(super) async fn applies(context: &Context) -> bool {
     is_deleted && !id.is_module() && context.services.cluster.is_namespace_terminating(id).await.unwrap_or(false)
 }
 
-/// Lets the deletion continue past a delete hook that cannot succeed any more.
-pub(super) async fn tolerate_hook_failure(context: &Context, hook: &str, attempt: u32, answer: Answer) -> Answer {
-    let Answer::Failed(failure) = &answer else { return answer };
-    let is_final = failure.reason == FORBIDDEN || attempt >= limits::TERMINATING_HOOK_ATTEMPTS;
-    if !is_final || !applies(context).await {
-        return answer;
+/// Tells the pipeline after a failed delete hook that the namespace is terminating.
+pub(super) async fn report(context: &Context) {
+    if applies(context).await {
+        let _ = context.events.send(Event::NamespaceTerminating).await;
     }
-    warn(context, &format!("hook '{hook}' is skipped"), failure).await;
-    Answer::HookRan { values_changed: false }
 }
 
 /// Tells the pipeline that a package is unavailable in a terminating namespace, where a deletion must not wait for it.
 pub(super) async fn mark_unavailable_package(context: &Context, answer: Answer) -> Answer {
-    let Answer::Failed(failure) = &answer else { return answer };
-    let (id, is_deleted) = (&context.instance.id, context.instance.data().uninstalling);
+    let Some(failure) = answer.failure() else { return answer };
+    let (id, is_deleted) = (&context.instance.id, context.instance.intent().is_uninstalling());
     if !is_deleted || id.is_module() || !context.services.cluster.is_namespace_terminating(id).await.unwrap_or(false) {
         return answer;
     }
@@ -44,10 +42,14 @@ pub(super) async fn mark_unavailable_package(context: &Context, answer: Answer) 
 }
 
 /// Deletes the objects outside the namespace, with the rights that the application still has.
-pub(super) async fn uninstall(context: &Arc<Context>, token: &CancellationToken) -> Result<(), Failure> {
+pub(super) async fn uninstall(
+    context: &Arc<Context>,
+    intent: &Intent,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
     health::stop(context);
-    match delete_outside(context, token).await {
-        Err(failure) if failure.reason == FORBIDDEN => {
+    match delete_outside(context, intent, token).await {
+        Err(Answer::Failed(failure)) if failure.reason == FORBIDDEN => {
             warn(context, "objects outside of it are not deleted", &failure).await;
             Ok(())
         }
@@ -55,7 +57,7 @@ pub(super) async fn uninstall(context: &Arc<Context>, token: &CancellationToken)
     }
 }
 
-async fn delete_outside(context: &Arc<Context>, token: &CancellationToken) -> Result<(), Failure> {
+async fn delete_outside(context: &Arc<Context>, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
     let (cluster, id) = (&context.services.cluster, &context.instance.id);
     let history = match cluster.release_history(id).await {
         Err(error) if error.reason() == FORBIDDEN => Vec::new(),
@@ -90,11 +92,13 @@ async fn delete_outside(context: &Arc<Context>, token: &CancellationToken) -> Re
         hooks: &BTreeMap::new(),
         skip_hooks: true,
     });
+    let data = Box::pin(gate::data_at_risk(context, intent, &removal, &[], DataAtRisk::default())).await?;
+    let admitted = Box::pin(super::removal::without_authority(removal).admit(context, data)).await?;
     let (options, told) = listened_to(context, limits::UNINSTALL_DEADLINE, token);
-    let result = Box::pin(cluster.uninstall(&removal, &options)).await;
+    let result = Box::pin(executor::remove_objects(cluster, &admitted, &options)).await;
     drop(options);
     told.await;
-    result.map(drop).map_err(|error| Failure::new(error.reason(), error.chain()))
+    result.map_err(|error| Failure::new(error.reason(), error.chain()).into())
 }
 
 async fn warn(context: &Context, consequence: &str, failure: &Failure) {

@@ -47,15 +47,16 @@ impl HookTestRunner {
     /// # Errors
     /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
     pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
+        instance.set_settings(version, Value::Null);
         // Nothing is watched, so nothing is ever sent.
         let (events, _inbox) = super::inbox::channel(1);
         let context = Arc::new(Context { services, instance, events, objects: Arc::new(AtomicUsize::new(0)) });
         package::deploy(&context, version).await?;
-        package::load(&context, version).await?;
+        package::load_now(&context, version).await?;
         package::adopt(&context)?;
         if context.instance.id.is_module() {
             // They say which of its kinds are cluster-scoped.
-            Box::pin(super::crds::ensure(&context)).await?;
+            Box::pin(super::crds::ensure(&context)).await.map_err(|it| super::into_failure(&it))?;
         }
         let package = context.instance.current()?;
         Ok(Self { context, package })

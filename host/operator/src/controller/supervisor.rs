@@ -109,14 +109,22 @@ impl Supervisor {
     /// Reads the object anew, for the watch may be behind the last step that an earlier leader wrote down.
     async fn claim(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
         let cluster = &self.assignment.services.cluster;
-        match cluster.application(id).await? {
-            Some(seen) if seen.has_finalizer() => Ok(Some(seen)),
-            Some(seen) if !seen.desired.deleting => {
-                cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await.map(|_| Some(seen))
-            }
-            // It only waits for the finalizers of others.
-            _ => Ok(None),
+        // Without our finalizer, a deleted one only waits for the finalizers of others.
+        let Some(seen) = cluster.application(id).await?.filter(|it| it.has_finalizer() || !it.desired.deleting) else {
+            return Ok(None);
+        };
+        if !seen.has_finalizer() {
+            cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await?;
         }
+        if !seen.desired.deleting {
+            match Box::pin(cluster.ensure_marker(&seen)).await {
+                Err(error) if matches!(error.code(), Some(403 | 422)) => {
+                    tracing::warn!(application = %id, error = error.chain(), "--cascade=orphan may go unnoticed; use spec.deletionPolicy");
+                }
+                marked => marked?,
+            }
+        }
+        Ok(Some(seen))
     }
 
     async fn refuse(&self, (namespace, name): (&str, &str), generation: i64, why: &Failure) -> bool {
@@ -235,7 +243,7 @@ impl Supervisor {
                 _ => return self.shared.services.runs.retire(&known.id.to_string()),
             };
             // The watch is still behind what was read at the start.
-            if seen.desired.generation < known.desired.generation {
+            if seen.is_older_than(&known) {
                 continue;
             }
             // `kubectl replace` takes it off.

@@ -98,7 +98,12 @@ impl Updater {
             let resumed = async {
                 let history = cluster.release_history(&seen.id).await?;
                 let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
-                let status = state.status.clone().resumed(&state.spec, deployed.map_or("", |it| &it.package.1));
+                let version = match deployed {
+                    Some(record) => Some(record.package.1.clone()),
+                    // A deleted Application may have left a PVC with the data of a later version.
+                    None => cluster.suspended_release(&seen.id).await?.and_then(|it| it.version),
+                };
+                let status = state.status.clone().resumed(&state.spec, &version.unwrap_or_default());
                 if status != state.status {
                     cluster.write_update_status(&seen.id, &status).await?;
                 }

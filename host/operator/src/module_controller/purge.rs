@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::{self, ModuleSpec};
 use barbless_cluster::{Cluster, Error, EventType, MODULE, SeenModule};
-use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::event::Failure;
+use barbless_domain::approval::{PendingDecision, PendingSubject};
+use barbless_domain::event::{Answer, Failure};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_engine::reconciler::{self, Instance, Services, cluster_failure};
 
@@ -13,17 +13,24 @@ pub(super) async fn purge(services: Arc<Services>, instance: Instance) -> Result
     let id = instance.id.clone();
     match reconciler::purge_module(Arc::clone(&services), instance).await {
         Ok(()) => services.cluster.delete_module(id.name()).await.map_err(cluster_failure),
-        Err(mut failure) if failure.reason == APPROVAL_REQUIRED => {
+        Err(Answer::NeedsApproval(pending)) => {
+            let PendingDecision { mut failure, subject } = *pending;
             failure.message += "; cause: the modules folder no longer has this module";
-            Box::pin(ask_for_approval(&services.cluster, &id, &failure)).await.map_err(cluster_failure)?;
+            let deletion = if let PendingSubject::Deletion(it) = &subject { Some(it.into()) } else { None };
+            Box::pin(ask_for_approval(&services.cluster, &id, &failure, deletion)).await.map_err(cluster_failure)?;
             Err(failure)
         }
-        failed => failed,
+        Err(answer) => Err(reconciler::into_failure(&answer)),
     }
 }
 
 /// The module has no loop that would write its status, and may have no Module to annotate.
-async fn ask_for_approval(cluster: &Cluster, id: &ApplicationId, why: &Failure) -> Result<(), Error> {
+async fn ask_for_approval(
+    cluster: &Cluster,
+    id: &ApplicationId,
+    why: &Failure,
+    pending: Option<crd::PendingDeletion>,
+) -> Result<(), Error> {
     let target = ObjectRef { gvk: crd::gvk(MODULE), namespace: String::new(), name: id.name().to_owned() };
     let module = match cluster.get(&target).await? {
         Some(live) if live["status"]["summary"]["message"] == why.message => return Ok(()),
@@ -34,7 +41,7 @@ async fn ask_for_approval(cluster: &Cluster, id: &ApplicationId, why: &Failure) 
                 .await?
         }
     };
-    cluster.refuse_module(&module, why).await?;
+    cluster.hold_module(&module, why, pending).await?;
     cluster.event(id, &module.uid, EventType::Warning, &why.reason, &why.message, jiff::Timestamp::now()).await;
     Ok(())
 }

@@ -1,0 +1,257 @@
+//! Internal. The check that every write of a release passes: install, upgrade, rollback, drift correction, restoration,
+//! resumption and uninstall.
+//!
+//! [`admit`] is the only source of an [`AdmittedPlan`], and the engine's executor takes nothing else.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::approval::{DeletionRequest, PendingDecision};
+use crate::catalogue::signature::is_unverified;
+use crate::event::{Answer, Failure};
+use crate::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
+use crate::grant::needs::{self, MissingPermission};
+use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
+use crate::grant::{self, Grant};
+use crate::identity::ObjectRef;
+use crate::release::{HookEvent, Plan, ReleaseAction};
+
+#[cfg(test)]
+mod tests;
+
+/// What the administrator allows today, for the package version that a plan comes from.
+#[derive(Debug, Clone)]
+pub struct Authority<'a> {
+    /// The version.
+    pub version: &'a str,
+    /// The grant.
+    pub grant: &'a Grant,
+    /// Whether missing permissions are granted instead of denied. Only local commands do this.
+    pub grants_on_demand: bool,
+    /// The rules for the content of objects.
+    pub policy: Policy,
+    /// What the installed release may keep using.
+    pub exemptions: Exemptions,
+    /// The version's request and all approvals, if the grant needs one.
+    pub approval: Option<(ApprovalRequest<'a>, &'a [Approval])>,
+    /// The result of verifying the version with today's keys.
+    pub signature: Result<(), Failure>,
+}
+
+/// What was found while the plan was made.
+#[derive(Debug, Clone, Default)]
+pub struct PlanFindings {
+    /// The permissions that `lookup` lacked.
+    pub missing: Vec<MissingPermission>,
+    /// The violations of the policy by the objects that the plan writes.
+    pub violations: Vec<Violation>,
+}
+
+/// The data that a plan would destroy, as read from the cluster.
+#[derive(Debug, Clone, Default)]
+pub struct DataAtRisk {
+    /// The objects that it deletes, with their UIDs.
+    pub deleted: BTreeMap<ObjectRef, String>,
+    /// The shared CRDs that lose schema fields, with their UIDs and those fields.
+    pub narrowed: BTreeMap<ObjectRef, (String, Vec<String>)>,
+    /// The value of [`crate::approval::APPROVE_DELETION`], read after the objects.
+    pub annotation: String,
+}
+
+impl DataAtRisk {
+    /// Whether nothing would be destroyed.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.deleted.is_empty() && self.narrowed.is_empty()
+    }
+}
+
+/// What happens to a plan that destroys data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DeletionRule {
+    /// It runs: a user asked for the removal, or the configuration allows unattended deletion.
+    Allowed,
+    /// It runs with a warning, in a local command.
+    Reported,
+    /// It waits for an approval that is bound to this generation of the object.
+    NeedsApproval(i64),
+}
+
+/// How the deletion of data was admitted.
+#[derive(Debug, Clone)]
+pub enum DeletionVerdict {
+    /// No data is at risk, or no approval is needed.
+    Unrestricted,
+    /// The operator would wait for approval.
+    Reported(DeletionRequest),
+    /// It is approved. The annotation has to be changed from `given` to `accepted` before the first write.
+    Approved {
+        /// What is approved.
+        request: DeletionRequest,
+        /// The annotation as it was read.
+        given: String,
+        /// The annotation that still covers the remaining objects after an interruption.
+        accepted: String,
+    },
+}
+
+/// The consequences of a passed check.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Authorization {
+    /// The permissions that were granted on demand.
+    pub granted: Vec<MissingPermission>,
+    /// The violations that are not enforced.
+    pub warning: Option<Failure>,
+    /// The exemptions that the release has from now on.
+    pub exemptions: Exemptions,
+}
+
+/// A plan that may be executed.
+#[derive(Debug)]
+pub struct AdmittedPlan {
+    plan: Arc<Plan>,
+    authorization: Authorization,
+    deletion: DeletionVerdict,
+}
+
+impl AdmittedPlan {
+    /// The plan.
+    #[must_use]
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// See [`Authorization`].
+    #[must_use]
+    pub fn authorization(&self) -> &Authorization {
+        &self.authorization
+    }
+
+    /// See [`DeletionVerdict`].
+    #[must_use]
+    pub fn deletion(&self) -> &DeletionVerdict {
+        &self.deletion
+    }
+}
+
+/// Admits a plan under today's signature, approval, grant and policy, unless it destroys data without approval.
+///
+/// # Errors
+/// The answer to the effect that wanted to execute the plan.
+pub fn admit(
+    plan: Arc<Plan>,
+    authority: &Authority<'_>,
+    findings: &PlanFindings,
+    (rule, at_risk): (DeletionRule, DataAtRisk),
+) -> Result<AdmittedPlan, Answer> {
+    let authorization = authorize(&plan, authority, findings).map_err(|failure| {
+        // A requested rollback must not stay queued, and start by itself when the version is approved for another reason.
+        let is_revoked = failure.reason == AWAITING_APPROVAL || is_unverified(&failure);
+        if is_revoked && plan.action == ReleaseAction::Rollback {
+            Answer::Refused(failure)
+        } else {
+            Answer::Failed(failure)
+        }
+    })?;
+    let deletion = check_deletion(&plan, rule, at_risk)?;
+    Ok(AdmittedPlan { plan, authorization, deletion })
+}
+
+/// The part of [`admit`] that does not depend on live data. A render uses it to fail early.
+///
+/// # Errors
+/// The first denial.
+pub fn authorize(plan: &Plan, authority: &Authority<'_>, findings: &PlanFindings) -> Result<Authorization, Failure> {
+    let mut exemptions = authority.exemptions.clone();
+    if !needs_authority(plan) {
+        return Ok(Authorization { exemptions, ..Authorization::default() });
+    }
+    authority.signature.clone()?;
+    if let Some((request, approvals)) = &authority.approval {
+        request.check(authority.version, approvals)?;
+    }
+    let mut granted = missing_permissions(plan, authority.grant, &findings.missing)?;
+    let mut violations = findings.violations.clone();
+    if authority.grants_on_demand {
+        granted.extend(violations.iter().filter_map(Violation::missing_permission));
+        violations.retain(|it| it.missing_permission().is_none());
+    } else {
+        needs::deny_missing(&plan.application, &granted)?;
+    }
+    let warning = authority.policy.decide(&violations, Origin::Manifests, &mut exemptions)?;
+    Ok(Authorization { granted, warning, exemptions })
+}
+
+/// False for an uninstall without delete hooks: removing what a release has applied needs no permission of its package.
+#[must_use]
+pub fn needs_authority(plan: &Plan) -> bool {
+    plan.action != ReleaseAction::Uninstall || written(plan).next().is_some()
+}
+
+/// The objects that a plan writes, each with its template file.
+pub fn written(plan: &Plan) -> impl Iterator<Item = (&ObjectRef, &Value, &str)> {
+    let runs = |event: &HookEvent| {
+        plan.action != ReleaseAction::Uninstall || matches!(event, HookEvent::PreDelete | HookEvent::PostDelete)
+    };
+    let objects = plan.objects().chain(&plan.definitions).map(|it| (&it.target, &it.object, it.source.as_str()));
+    let hooks = plan.hooks.iter().filter(move |(event, _)| runs(event)).flat_map(|(_, hooks)| hooks);
+    // The executor runs an application's delete hook outside of its namespace only if a checked render has it too.
+    let hooks = hooks.filter(move |it| {
+        plan.action != ReleaseAction::Uninstall
+            || plan.application.is_module()
+            || it.target.namespace == plan.application.namespace()
+    });
+    objects.chain(hooks.map(|it| (&it.target, &it.object, it.source.as_str())))
+}
+
+/// The permissions that a plan lacks, after those in `known`.
+///
+/// # Errors
+/// If it writes an object that no permission allows.
+pub fn missing_permissions(
+    plan: &Plan,
+    grant: &Grant,
+    known: &[MissingPermission],
+) -> Result<Vec<MissingPermission>, Failure> {
+    let id = &plan.application;
+    let mut missing = known.to_vec();
+    missing
+        .extend(written(plan).filter_map(|(target, _, file)| MissingPermission::of_rendered(id, grant, target, file)));
+    let extended = grant.extended(&missing);
+    for (target, object, _) in written(plan) {
+        grant::allows_rendered(id, &extended, target, object)
+            .into_result()
+            .map_err(|it| Failure::new(&it.reason, format!("{}: {}", it.what, it.why)).hint(it.hint))?;
+    }
+    Ok(missing)
+}
+
+/// The part of [`admit`] that protects data. A suspension uses it before its first hook.
+///
+/// # Errors
+/// [`Answer::NeedsApproval`].
+pub fn check_deletion(plan: &Plan, rule: DeletionRule, at_risk: DataAtRisk) -> Result<DeletionVerdict, Answer> {
+    let operation = match plan.action {
+        ReleaseAction::Uninstall if plan.application.is_module() => "removal of the module",
+        ReleaseAction::Uninstall => "suspension",
+        action => action.as_str(),
+    };
+    let is_empty = at_risk.is_empty();
+    let DataAtRisk { deleted, narrowed, annotation: given } = at_risk;
+    let request = |generation| DeletionRequest::new(operation, generation, deleted).with_narrowed(generation, narrowed);
+    match rule {
+        _ if is_empty => Ok(DeletionVerdict::Unrestricted),
+        DeletionRule::Allowed => Ok(DeletionVerdict::Unrestricted),
+        DeletionRule::Reported => Ok(DeletionVerdict::Reported(request(0))),
+        DeletionRule::NeedsApproval(generation) => {
+            let request = request(generation);
+            match request.accept(&given) {
+                Some(accepted) => Ok(DeletionVerdict::Approved { request, given, accepted }),
+                None => Err(PendingDecision::deletion(&request, &plan.application).into()),
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Decides what follows from a drift check: a report, a correction, or a reconciliation.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::App;
+use crate::drift::{self, Correction, DriftReport, EditState, OBJECTS_EDITED, ObjectEdit};
+use crate::effect::{Cause, Effect};
+use crate::event::{Answer, Failure};
+use crate::identity::ObjectRef;
+use crate::queue::Time;
+
+/// An object that is edited again after this many corrections within [`WINDOW`] is no longer corrected.
+const CORRECTIONS_MAX: usize = 5;
+const WINDOW: Duration = Duration::from_secs(600);
+const CONTESTED: &str =
+    "another controller keeps changing it; add a rule to spec.driftDetection.ignore, or run `barbless retry`";
+
+/// The corrections of one application.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Corrections {
+    /// The findings of the check whose correction is due or running.
+    pending: Vec<ObjectEdit>,
+    /// When each object was corrected.
+    recent: BTreeMap<ObjectRef, Vec<Time>>,
+}
+
+impl Corrections {
+    fn is_contested(&self, edit: &ObjectEdit) -> bool {
+        self.recent.get(&edit.target).is_some_and(|times| times.len() >= CORRECTIONS_MAX)
+    }
+
+    fn is_due(&self, edit: &ObjectEdit) -> bool {
+        edit.state == EditState::Correctable && !self.is_contested(edit)
+    }
+
+    /// Forgets a correction that was interrupted.
+    pub(super) fn begin_check(&mut self) {
+        self.pending.clear();
+    }
+
+    /// Allows corrections again after a user's change or retry.
+    pub(super) fn reset(&mut self) {
+        self.recent.clear();
+    }
+}
+
+impl App {
+    /// The check, or the correction that follows it.
+    pub(super) fn drift_effect(&mut self) -> Effect {
+        let ticket = self.ticket();
+        match Vec::from_iter(self.corrections.pending.iter().filter(|it| self.corrections.is_due(it)).cloned()) {
+            edits if edits.is_empty() => Effect::CheckDrift { ticket },
+            edits => Effect::CorrectDrift { ticket, edits },
+        }
+    }
+
+    /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
+    pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+        let pending = std::mem::take(&mut self.corrections.pending);
+        let reconciles = match answer {
+            Answer::Missing(count) => count > 0,
+            Answer::Drifted(DriftReport { missing, edits }) => {
+                // A contested object stays so for as long as it is edited.
+                let contested = Vec::from_iter(edits.iter().filter(|it| self.corrections.is_contested(it)));
+                self.corrections.recent.retain(|target, times| {
+                    if !contested.iter().any(|it| it.target == *target) {
+                        times.retain(|at| at.after(WINDOW) > now);
+                    }
+                    !times.is_empty()
+                });
+                if missing == 0 && self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it)) {
+                    self.corrections.pending = edits;
+                    return;
+                }
+                self.report_edits(&edits, None, out);
+                missing > 0
+            }
+            Answer::Corrected(correction) => {
+                self.report_edits(&pending, None, out);
+                let is_corrected = |edit: &&ObjectEdit| match &correction {
+                    Correction::Applied(targets) => targets.contains(&edit.target),
+                    Correction::RenderChanged => self.corrections.is_due(edit),
+                };
+                let corrected = Vec::from_iter(pending.iter().filter(is_corrected));
+                for edit in &corrected {
+                    self.corrections.recent.entry(edit.target.clone()).or_default().push(now);
+                }
+                if correction != Correction::RenderChanged && !corrected.is_empty() {
+                    let lines = Vec::from_iter(corrected.iter().map(|it| drift::describe(&it.target, &it.fields)));
+                    out.push(Effect::Warn(Failure::new("DriftCorrected", lines.join("; "))));
+                }
+                correction == Correction::RenderChanged
+            }
+            Answer::Failed(failure) | Answer::Refused(failure) if !pending.is_empty() => {
+                self.report_edits(&pending, Some(&failure.reason), out);
+                false
+            }
+            _ => false,
+        };
+        self.lifecycle.pop();
+        if reconciles {
+            self.reschedule(Cause::DriftDetected, now, out);
+        } else {
+            self.plan_drift_check(now);
+        }
+    }
+
+    fn corrects_drift(&self) -> bool {
+        self.options.drift.as_ref().is_some_and(|it| it.corrects)
+    }
+
+    /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.
+    fn report_edits(&mut self, edits: &[ObjectEdit], failure: Option<&str>, out: &mut Vec<Effect>) {
+        let line = |edit: &ObjectEdit| {
+            let why = match &edit.state {
+                EditState::Rejected(reason) => {
+                    return Some(format!("{}: the API server refuses to apply it ({reason})", edit.target));
+                }
+                _ if !self.corrects_drift() => return Some(drift::describe(&edit.target, &edit.fields)),
+                EditState::WouldDeleteData => "that would delete PVCs",
+                EditState::Correctable if self.corrections.is_contested(edit) => CONTESTED,
+                EditState::Correctable => failure?,
+            };
+            Some(format!("{} (not corrected: {why})", drift::describe(&edit.target, &edit.fields)))
+        };
+        let lines = Vec::from_iter(edits.iter().filter(|_| self.options.drift.is_some()).filter_map(line));
+        if lines != self.facts.edited {
+            if !lines.is_empty() {
+                out.push(Effect::Warn(Failure::new(OBJECTS_EDITED, lines.join("; "))));
+            }
+            self.facts.edited = lines;
+        }
+    }
+}

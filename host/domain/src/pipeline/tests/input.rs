@@ -1,0 +1,128 @@
+//! Decisions that follow from the options of the input: retention, drift correction and used approvals.
+
+use super::*;
+use crate::approval::{DeletionRequest, PendingDecision};
+use crate::drift::{Correction, DriftReport, EditState, ObjectEdit};
+use crate::identity::ObjectRef;
+
+fn input(desired: Desired, change: impl FnOnce(&mut ApplicationOptions)) -> Event {
+    let mut input = ApplicationInput::from(desired);
+    change(&mut input.options);
+    Event::Input(Box::new(input))
+}
+
+fn target(kind: &str) -> ObjectRef {
+    ObjectRef::of(&json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": "demo", "name": "a"}})).unwrap()
+}
+
+fn reply(world: &mut World, answer: Answer) {
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, answer));
+}
+
+#[test]
+fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
+    for retention in [Retention::DeletionPolicy, Retention::Cascade, Retention::DefinitionDeleted] {
+        let mut world = installed();
+        world.send(input(Desired { deleting: true, ..desired("1.0.0") }, |it| it.retention = Some(retention)));
+        assert!(!world.app.is_removal_explicit());
+        world.settle();
+        assert_eq!(world.take_log(), ["warn ReleaseKept", "persist Finalize", "RemoveFinalizer"]);
+    }
+    let mut world = World::new();
+    let begun = Desired { deleting: true, deletion_step: Some(DeletionStep::Uninstall), ..desired("1.0.0") };
+    world.send(input(begun, |it| it.retention = Some(Retention::DefinitionDeleted)));
+    world.settle();
+    assert!(world.take_log().contains(&"Uninstall".to_owned()));
+}
+
+fn correcting() -> World {
+    let mut world = World::new();
+    world.send(input(desired("1.0.0"), |it| {
+        *it = ApplicationOptions::of(&BTreeMap::new(), &json!({"mode": "Correct"}))
+    }));
+    world.settle();
+    world.take_log();
+    world
+}
+
+/// Runs a drift check that finds one edit.
+fn find_edit(world: &mut World) {
+    world.send(Event::ObjectsTouched);
+    world.now = world.app.wake().unwrap();
+    world.send(Event::Tick);
+    let fields = vec![".data.a".to_owned()];
+    let edit = ObjectEdit { target: target("Secret"), fields, fingerprint: 1, state: EditState::Correctable };
+    reply(world, Answer::Drifted(DriftReport { missing: 0, edits: vec![edit] }));
+}
+
+#[test]
+fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
+    let mut world = correcting();
+    for _ in 0..5 {
+        find_edit(&mut world);
+        reply(&mut world, Answer::Corrected(Correction::Applied(vec![target("Secret")])));
+        assert_eq!(world.take_log(), ["CheckDrift", "CorrectDrift", "warn DriftCorrected"]);
+    }
+    find_edit(&mut world);
+    assert_eq!(world.take_log(), ["CheckDrift", "warn ObjectsEdited"]);
+    assert!(world.app.facts.edited[0].contains("spec.driftDetection.ignore"), "{:?}", world.app.facts.edited);
+    world.now = world.now.after(std::time::Duration::from_secs(3600));
+    find_edit(&mut world);
+    assert_eq!(world.take_log(), ["CheckDrift"]);
+
+    let options = ApplicationOptions::clone(&world.app.options);
+    world.send(input(Desired { retry: "1".into(), ..desired("1.0.0") }, |it| *it = options));
+    world.settle();
+    world.take_log();
+    find_edit(&mut world);
+    assert_eq!(world.take_log(), ["CheckDrift", "CorrectDrift"]);
+}
+
+#[test]
+fn an_edit_that_changes_the_render_is_reconciled_and_a_denied_correction_is_reported() {
+    let mut world = correcting();
+    find_edit(&mut world);
+    world.digest = "rotated".into();
+    reply(&mut world, Answer::Corrected(Correction::RenderChanged));
+    world.settle();
+    assert!(world.take_log().contains(&"Apply".to_owned()));
+    find_edit(&mut world);
+    world.fail("NotGranted");
+    assert_eq!(world.app.facts.edited, ["Secret demo/a: .data.a (not corrected: NotGranted)"]);
+}
+
+#[test]
+fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_removed() {
+    let mut world = installed();
+    world.digest = "d2".into();
+    let changed = Desired { generation: 2, settings: json!({"a": 1}), ..desired("1.0.0") };
+    world.send(Event::Observed(changed.clone()));
+    while !matches!(world.flying.first_key_value(), Some((_, Effect::Apply { .. }))) {
+        assert!(world.answer());
+    }
+    let request = DeletionRequest::new("upgrade", 2, [(target("PersistentVolumeClaim"), "uid".to_owned())].into());
+    reply(&mut world, PendingDecision::deletion(&request, &id()).into());
+    let pending = world.app.pending_deletion().unwrap().clone();
+    assert_eq!(pending.objects, ["PersistentVolumeClaim demo/a"]);
+    assert!(request.accept(&pending.id).is_some());
+
+    world.take_log();
+    world.send(input(Desired { retry: "approved".into(), ..changed }, |it| it.deletion_approval = Some(pending.id)));
+    world.settle();
+    assert!(world.take_log().ends_with(&["Apply", "ClearApproval", "afterHelm a"].map(String::from)));
+    assert_eq!(world.app.pending_deletion(), None);
+}
+
+#[test]
+fn a_forbidden_delete_hook_is_skipped_only_in_a_terminating_namespace() {
+    let mut world = installed();
+    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.answer();
+    world.fail("Forbidden");
+    assert_eq!(world.take_log(), ["persist BeforeHooks", "beforeDeleteHelm c"]);
+    world.now = world.app.wake().unwrap();
+    world.send(Event::NamespaceTerminating);
+    world.fail("Forbidden");
+    assert_eq!(world.take_log(), ["beforeDeleteHelm c", "warn NamespaceTerminating", "persist Uninstall"]);
+}

@@ -1,0 +1,205 @@
+//! A release, its data and its generated values outlive an Application unless a user asks otherwise.
+
+use barbless_domain::package::PackageSource;
+use serde_json::{Value, json};
+
+use crate::operator::{Stage, condition, eventually, plain};
+use crate::target::envtest;
+
+#[expect(dead_code, reason = "the benchmarks use the rest")]
+#[path = "../envtest/bare.rs"]
+mod bare;
+
+const PASSWORD: &str =
+    "{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: {{ randAlphaNum 16 | b64enc }} }}";
+
+fn stateful(annotations: &str) -> PackageSource {
+    let claim = format!(
+        "apiVersion: v1\nkind: PersistentVolumeClaim\n\
+         metadata: {{name: data, annotations: {{werf.io/track-termination-mode: NonBlocking, {annotations}}}}}\n\
+         spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Mi}}}}}}\n"
+    );
+    plain("shop", "1.0.0", "").with("templates/claim.yaml", &claim).with("templates/secret.yaml", PASSWORD)
+}
+
+async fn install(stage: &Stage) {
+    stage.install("web", "shop", json!({})).await;
+    stage.until("web", "installed", |it| condition(it, "Installed").starts_with("True")).await;
+}
+
+/// The UID of the PVC, and the password.
+async fn data(stage: &Stage) -> (Value, Value) {
+    let claim = stage.object("v1", "PersistentVolumeClaim", "data").await;
+    assert!(claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null(), "{claim}");
+    (claim["metadata"]["uid"].clone(), stage.object("v1", "Secret", "db").await["data"]["password"].take())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_orphaned_release_is_resumed_also_if_the_operator_missed_the_finalizer() {
+    let stage = Stage::new().await;
+    stage.publish(&stateful(""));
+    let operator = stage.operator(&[]).await;
+    install(&stage).await;
+    let before = data(&stage).await;
+    stage.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    stage.delete("web").await;
+    assert_eq!(data(&stage).await, before);
+    install(&stage).await;
+    assert_eq!(data(&stage).await, before);
+
+    operator.stop().await;
+    let orphan = json!({"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": "Orphan"});
+    stage.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &orphan).await.unwrap();
+    eventually("the garbage collector to remove its finalizer", async || {
+        let finalizers =
+            stage.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["finalizers"].take();
+        if finalizers == json!([barbless_cluster::FINALIZER]) { Ok(()) } else { Err(finalizers.to_string()) }
+    })
+    .await;
+    let _operator = stage.operator(&[]).await;
+    stage.until("web", "gone", Value::is_null).await;
+    assert_eq!(data(&stage).await, before);
+
+    install(&stage).await;
+    stage.delete("web").await;
+    assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
+    assert_eq!(stage.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn generated_values_live_as_long_as_a_kept_claim() {
+    let stage = Stage::new().await;
+    stage.publish(&stateful("helm.sh/resource-policy: keep"));
+    let _operator = stage.operator(&[]).await;
+    install(&stage).await;
+    let before = data(&stage).await;
+    stage.delete("web").await;
+    assert_eq!(data(&stage).await, (before.0.clone(), Value::Null));
+    install(&stage).await;
+    assert_eq!(data(&stage).await, before);
+
+    stage.delete("web").await;
+    stage.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+    eventually("the saved values to go with the PVC", async || {
+        let saved = stage.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
+        if saved.is_null() { Ok(()) } else { Err(saved["metadata"].to_string()) }
+    })
+    .await;
+    install(&stage).await;
+    assert_ne!(data(&stage).await.1, before.1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn drift_correction_does_not_undo_a_rotation() {
+    let template = r#"{{ $old := (lookup "v1" "Secret" .Release.Namespace "db").data }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: {{ if $old }}{{ $old.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }} }}"#;
+    let stage = Stage::new().await;
+    let permissions = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
+    stage.publish(&plain("shop", "1.0.0", permissions).with("templates/secret.yaml", template));
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.ready("web").await;
+    stage.send("PATCH", "api/v1", "secrets/db", &json!({"data": {"password": "cm90YXRlZA=="}})).await.unwrap();
+    // The check that corrects this edit has seen the rotation too.
+    stage.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"word": "edited"}})).await.unwrap();
+    stage.shows("web", "word", json!("hello")).await;
+    stage.ready("web").await;
+    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], "cm90YXRlZA==");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn objects_of_helm_without_a_record_block_an_adoption() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let marks = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": stage.api.namespace()});
+    let metadata = json!({"name": "db", "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": marks});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"password": "b2xk"}});
+    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    stage.install("web", "shop", json!({})).await;
+    stage
+        .cluster
+        .annotate_application(&stage.id("web"), barbless_domain::request::TAKE_OVER, Some("true"))
+        .await
+        .unwrap();
+    let _operator = stage.operator(&[]).await;
+    stage.fails_with("web", "AdoptionBlocked").await;
+    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], "b2xk");
+}
+
+/// It deletes a CRD, so it has a control plane of its own.
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
+    use barbless::cli::{Cli, Command};
+    use barbless::operator::{Config, Operator};
+    use barbless_domain::identity::{ApplicationId, Gvk};
+    use clap::Parser as _;
+
+    let plane = match bare::start().await {
+        Ok(plane) => plane,
+        Err(why) => return assert!(std::env::var_os("CI").is_none(), "no control plane: {why}"),
+    };
+    let packages = tempfile::tempdir().unwrap();
+    for (path, content) in stateful("").iter() {
+        let file = packages.path().join("shop/1.0.0").join(path);
+        std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+        std::fs::write(file, content).unwrap();
+    }
+    let cluster = barbless_cluster::Cluster::new(plane.client());
+    let id = ApplicationId::new("default", "web").unwrap();
+    let start = async || {
+        let folder = packages.path().to_str().unwrap();
+        let command = ["barbless", "operator", "--lease-duration=10m", "--packages", folder];
+        let Command::Operator(arguments) = Cli::try_parse_from(command).unwrap().command else {
+            panic!("not the operator")
+        };
+        let config = Config::new(&arguments, "kube-system").unwrap();
+        let operator = Box::pin(Operator::start(plane.client(), crate::world::sandbox(), config)).await.unwrap();
+        let stop = tokio_util::sync::CancellationToken::new();
+        (stop.clone(), tokio_util::task::AbortOnDropHandle::new(tokio::spawn(operator.run(stop.cancelled_owned()))))
+    };
+    let objects = async || {
+        let mut found = Vec::new();
+        for kind in ["PersistentVolumeClaim", "Secret"] {
+            let all = cluster.list(&Gvk::parse("v1", kind).unwrap(), Some("default"), "!owner").await.unwrap();
+            found.extend(
+                all.iter().map(|it| json!([it["metadata"]["uid"], it["metadata"]["deletionTimestamp"], it["data"]])),
+            );
+        }
+        found
+    };
+    let install = async || {
+        cluster.establish_crds().await.unwrap();
+        let operator = start().await;
+        cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
+        eventually("the installation", async || {
+            let recorded = cluster.application(&id).await.unwrap().unwrap().desired.recorded;
+            if recorded.installed { Ok(()) } else { Err(format!("{recorded:?}")) }
+        })
+        .await;
+        operator
+    };
+    let (stop, task) = install().await;
+    let before = objects().await;
+    assert_eq!(before.len(), 2);
+    stop.cancel();
+    task.await.unwrap().unwrap();
+
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
+    let crd = async |method: &str| {
+        let request = axum::http::Request::builder().method(method).uri(path).body(Vec::new()).unwrap();
+        plane.client().request::<Value>(request).await
+    };
+    crd("DELETE").await.unwrap();
+    eventually("the Application to terminate", async || {
+        cluster.application(&id).await.unwrap().unwrap().desired.deleting.then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    let (stop, task) = start().await;
+    eventually("the CRD to go", async || crd("GET").await.map_or(Ok(()), |it| Err(it["status"].to_string()))).await;
+    assert_eq!(objects().await, before);
+    stop.cancel();
+    task.await.unwrap().unwrap();
+    let _operator = install().await;
+    assert_eq!(objects().await, before);
+}
