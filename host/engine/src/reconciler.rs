@@ -160,12 +160,12 @@ pub fn now() -> Time {
 /// The clock of a loop: moments for waiting, see [`Moments`].
 pub struct LoopClock {
     moments: Moments,
-    started: Instant,
+    started: tokio::time::Instant,
 }
 
 impl LoopClock {
     pub fn start() -> Self {
-        Self { moments: Moments::new(now(), Duration::ZERO), started: Instant::now() }
+        Self { moments: Moments::new(now(), Duration::ZERO), started: tokio::time::Instant::now() }
     }
 
     /// How long to sleep for a moment that may never come.
