@@ -1,0 +1,99 @@
+//! Plays random histories that combine the operator's features, and checks the safety promises after each step.
+//!
+//! Each history has its own development cluster and a single-threaded runtime with a paused clock. That clock advances only
+//! when all tasks are idle, so a sleep costs no time and ends after everything that was due before it.
+//!
+//! | Variable | Meaning |
+//! |---|---|
+//! | `BARBLESS_HISTORIES` | the number of histories |
+//! | `BARBLESS_SEED` | the first seed; without `BARBLESS_HISTORIES`, the only one |
+//! | `BARBLESS_STEPS` | the kinds of steps to draw, such as `Version,Rollback,Approval`; default: all |
+
+mod checks;
+mod cluster;
+mod history;
+mod package;
+mod plan;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use barbless_sandbox::Sandbox;
+
+use checks::Violation;
+use history::{History, Log};
+
+/// The histories that CI plays.
+const QUICK_SET: u64 = 24;
+/// Real time without a finished history after which the remaining ones count as hung.
+const WATCHDOG: Duration = Duration::from_secs(300);
+/// What a set of histories must reach, or its checks prove little.
+const REQUIRED_COVERAGE: [&str; 6] = [
+    "PVC deleted with the Application",
+    "PVC deleted after approval",
+    "value rotated",
+    "value restored",
+    "step without authority",
+    "plan with changes",
+];
+
+fn number(variable: &str) -> Option<u64> {
+    let text = std::env::var(variable).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is not a number: {text:?}")))
+}
+
+fn play(seed: u64, packages: &Path, sandbox: &Sandbox) -> (Log, Result<(), Violation>) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    let mut log = Log::default();
+    let history = Box::pin(History::play(seed, packages, sandbox.clone(), &mut log));
+    let result = catch_unwind(AssertUnwindSafe(|| runtime.block_on(history)));
+    runtime.shutdown_background();
+    (log, result.unwrap_or_else(|_| Err(Violation::new("no panic", "see the message above"))))
+}
+
+#[test]
+fn the_safety_promises_hold_where_features_meet() {
+    let (seed, count) = (number("BARBLESS_SEED"), number("BARBLESS_HISTORIES"));
+    let (first, count) = (seed.unwrap_or(1), count.unwrap_or(if seed.is_some() { 1 } else { QUICK_SET }));
+    let packages = Arc::new(tempfile::tempdir().unwrap());
+    package::publish(packages.path());
+
+    let (next, (sender, results)) = (Arc::new(AtomicU64::new(first)), mpsc::channel());
+    for _ in 0..std::thread::available_parallelism().map_or(1, usize::from).min(8) {
+        let (next, sender, packages) = (Arc::clone(&next), sender.clone(), Arc::clone(&packages));
+        std::thread::spawn(move || {
+            let sandbox = crate::world::sandbox();
+            let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            for seed in seeds.take_while(|seed| *seed < first + count) {
+                let _ = sender.send((seed, play(seed, packages.path(), &sandbox)));
+            }
+        });
+    }
+    drop(sender);
+
+    let mut unfinished = BTreeSet::from_iter(first..first + count);
+    let (mut failed, mut coverage) = (BTreeMap::<_, Vec<u64>>::new(), BTreeMap::<_, usize>::new());
+    while let Ok((seed, (log, result))) = results.recv_timeout(WATCHDOG) {
+        unfinished.remove(&seed);
+        log.coverage.iter().for_each(|case| *coverage.entry(*case).or_default() += 1);
+        if result.is_err() || count == 1 {
+            println!("BARBLESS_SEED={seed}\n{}", log.lines.join("\n"));
+        }
+        if let Err(Violation { check, detail }) = result {
+            println!("seed {seed} violates \"{check}\": {detail}\n");
+            failed.entry(check).or_default().push(seed);
+        }
+    }
+    println!("{count} histories: {coverage:#?}");
+    assert!(unfinished.is_empty(), "these seeds did not finish: {unfinished:?}");
+    assert!(failed.is_empty(), "violated checks, with their seeds: {failed:?}");
+    if seed.is_none() && count >= QUICK_SET && steps::selected_kinds().is_none() {
+        let missing = Vec::from_iter(REQUIRED_COVERAGE.iter().filter(|case| !coverage.contains_key(*case)));
+        assert!(missing.is_empty(), "no history reached {missing:?}");
+    }
+}

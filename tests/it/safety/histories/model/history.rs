@@ -1,0 +1,301 @@
+//! Plays one history: performs each step, waits for the operator, and runs the checks.
+
+use std::path::Path;
+use std::time::Duration;
+
+use barbless_cluster::Cluster;
+use barbless_devcluster::{Effect, Fault, Scope};
+use barbless_domain::approval::{APPROVE_DELETION, requested_id};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::request::{RETRY, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_sandbox::Sandbox;
+use base64::prelude::*;
+use fastrand::Rng;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::checks::{GrantRule, Model, Outcome, Violation};
+use super::cluster::{APPLICATIONS, RESTORATION_MAX, Snapshot, TestCluster, Write, collection};
+use super::package::{self, VOLUMES};
+use super::plan::Prediction;
+use super::steps::{self, Action, Disruption, Pruning};
+
+const STEPS: usize = 12;
+const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
+const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
+/// How long the cluster's controllers work on while the operator is stopped or hangs.
+const OUTAGE: Duration = Duration::from_secs(3);
+
+#[derive(Default)]
+pub(super) struct Log {
+    pub(super) lines: Vec<String>,
+    /// The cases that the checks have seen.
+    pub(super) coverage: Vec<&'static str>,
+}
+
+pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
+    let grant = match rule {
+        GrantRule::AsApproved => json!({"packages": ["*"], "asApproved": true}),
+        _ => json!({"packages": ["*"], "permissions": package::permissions(rule == GrantRule::Wide)}),
+    };
+    let modules = if is_suspended { json!({}) } else { json!({"storage": "1.0.0"}) };
+    json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "platform": {"modules": modules}, "grants": [grant]})
+}
+
+pub(super) struct History<'a> {
+    cluster: TestCluster,
+    model: Model,
+    /// The state after the last step.
+    now: Snapshot,
+    /// Makes each edit differ from the earlier ones.
+    step_number: usize,
+    lacks_helm_record: bool,
+    log: &'a mut Log,
+}
+
+impl<'a> History<'a> {
+    pub(super) async fn play(seed: u64, packages: &Path, sandbox: Sandbox, log: &'a mut Log) -> Result<(), Violation> {
+        let (mut rng, cluster) = (Rng::with_seed(seed), TestCluster::new(packages, sandbox).await);
+        let (model, now) = (Model::default(), Snapshot::default());
+        let mut history = Self { cluster, model, now, step_number: 0, lacks_helm_record: false, log };
+        history.prepare(&mut rng).await;
+        let create = steps::create(&mut rng, &history.model);
+        Box::pin(history.take(create, Disruption::None)).await?;
+        for _ in 0..STEPS {
+            let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+            Box::pin(history.take(action, disruption)).await?;
+        }
+        history.cluster.stop_operator().await;
+        Ok(())
+    }
+
+    async fn prepare(&mut self, rng: &mut Rng) {
+        self.configure();
+        self.cluster.start_operator().await;
+        self.set_approval(true, true).await;
+        self.set_approval(false, rng.bool()).await;
+        if rng.u8(..5) == 0 {
+            (self.model.belongs_to_helm, self.lacks_helm_record) = (true, rng.u8(..3) == 0);
+            let (objects, record) = package::helm_release();
+            for object in objects.into_iter().chain((!self.lacks_helm_record).then_some(record)) {
+                let path = format!("{}?fieldManager=helm", path_of(&object));
+                self.cluster.send("APPLY", &path, &object).await;
+            }
+            sleep(OUTAGE).await;
+        }
+        self.now = self.cluster.snapshot().await;
+        self.model.learn_values(&self.now);
+        let objects = Vec::from_iter(self.now.objects.keys());
+        self.log.lines.push(format!("start: {:?}, objects {objects:?}", self.model.authority));
+    }
+
+    async fn take(&mut self, action: Action, disruption: Disruption) -> Result<(), Violation> {
+        self.step_number += 1;
+        self.log.lines.push(format!("{}. {action:?}, disruption: {disruption:?}", self.step_number));
+        match disruption {
+            Disruption::None => {}
+            Disruption::Down => self.cluster.stop_operator().await,
+            Disruption::Killed(passed) => {
+                self.cluster.set_fault(Some(Fault::killed_after(Scope::Writes, passed, true)))
+            }
+            Disruption::LostResponse(passed) => {
+                let fault =
+                    Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Drop, performed: true };
+                self.cluster.set_fault(Some(fault));
+            }
+        }
+        let held = self.cluster.hold_writes().await;
+        Box::pin(self.perform(action)).await;
+        let prediction = if action.reconciles() { Prediction::make(&self.cluster, &self.model).await } else { None };
+        self.log.lines.extend(prediction.iter().map(|it| format!("     plan: {}", it.describe())));
+        drop(held);
+        Box::pin(self.resume(action, disruption)).await?;
+
+        let (after, writes) = (self.cluster.snapshot().await, self.cluster.take_writes());
+        let rendered = Vec::from_iter(writes.iter().filter(|it| it.is_rendered()).map(Write::to_string));
+        self.log.lines.extend((!rendered.is_empty()).then(|| format!("     writes: {}", rendered.join(", "))));
+        let (revision, update) = (after.revisions().pop_last(), &after.application["status"]["update"]);
+        let update = update["message"].as_str().unwrap_or_default();
+        self.log.lines.push(format!("     status: {} {revision:?} {update}", after.describe()));
+
+        let rolled_back = self.has_rolled_back(&after).await;
+        self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
+        let outcome = Outcome { before: &self.now, after: &after, writes: &writes, rolled_back };
+        self.model.check(&outcome, &mut self.log.coverage)?;
+        if let Some(prediction) = prediction {
+            prediction.check(&outcome, &mut self.log.coverage)?;
+        }
+        self.now = after;
+        Ok(())
+    }
+
+    /// Ends the disruption, and waits until the operator has settled.
+    async fn resume(&mut self, action: Action, disruption: Disruption) -> Result<(), Violation> {
+        if matches!(disruption, Disruption::Down | Disruption::Killed(_)) {
+            sleep(OUTAGE).await;
+            if disruption != Disruption::Down {
+                self.cluster.kill_operator().await;
+            }
+            self.cluster.start_operator().await;
+        }
+        if action == Action::Wait {
+            sleep(RESTORATION_MAX).await;
+        }
+        self.cluster.settle().await?;
+        self.cluster.set_fault(None);
+        if action == Action::Prune(Pruning::Crd) && !self.cluster.has_crds().await {
+            self.cluster.stop_operator().await;
+            self.cluster.start_operator().await;
+            self.cluster.settle().await?;
+        }
+        Ok(())
+    }
+
+    async fn has_rolled_back(&self, after: &Snapshot) -> bool {
+        let [known, last] = [&self.now, after].map(|it| it.revisions().into_keys().next_back());
+        if known == last {
+            return false;
+        }
+        let id = ApplicationId::new("default", "app").unwrap();
+        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
+        records.iter().any(|record| Some(record.revision) > known && record.rollback_of.is_some())
+    }
+
+    async fn perform(&mut self, action: Action) {
+        let unique = self.step_number.to_string();
+        match action {
+            Action::Create { version, volumes, drift, auto_rollback, take_over } => {
+                let mut settings = Value::from_iter(VOLUMES.into_iter().zip(volumes));
+                settings["word"] = "0".into();
+                let mut spec = json!({
+                    "packageName": "shop", "packageVersion": package::version_name(version), "settings": settings,
+                    "driftDetection": {"mode": drift},
+                });
+                if auto_rollback {
+                    // The period runs on the wall clock, so it must not end during a history.
+                    spec["autoRollback"] = json!({"enabled": true, "observationPeriod": "1h"});
+                }
+                let annotations = if take_over { json!({TAKE_OVER: "true"}) } else { json!({}) };
+                let application = json!({
+                    "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
+                    "metadata": {"name": "app", "annotations": annotations}, "spec": spec,
+                });
+                self.cluster.send("POST", APPLICATIONS, &application).await;
+            }
+            Action::Setting => self.change(json!({"settings": {"word": unique}})).await,
+            Action::Volume(name) => {
+                self.change(json!({"settings": {name: self.now.application["spec"]["settings"][name] != true}})).await;
+            }
+            Action::Version(version) => self.change(json!({"packageVersion": package::version_name(version)})).await,
+            Action::Update(last) => {
+                let update = last.map(|last| json!({"mode": "Auto", "versions": format!("<{}", last + 1)}));
+                self.change(json!({"update": update})).await;
+            }
+            Action::Rollback(revision) => {
+                self.annotate(ROLLBACK_TO, revision.map(|it| it.to_string()).as_deref()).await
+            }
+            Action::ApproveDeletion => {
+                let named =
+                    self.now.claims().filter(|(name, _)| self.now.message().contains(&format!("default/{name}")));
+                self.model.approved_claims =
+                    named.map(|(_, claim)| claim["metadata"]["uid"].as_str().unwrap().to_owned()).collect();
+                self.annotate(APPROVE_DELETION, requested_id(self.now.message())).await;
+            }
+            Action::Retry => self.annotate(RETRY, Some(&unique)).await,
+            Action::Maintenance(on) => {
+                self.change(json!({"maintenance": on.then_some("NoResourceReconciliation")})).await
+            }
+            Action::DriftMode(mode) => self.change(json!({"driftDetection": {"mode": mode}})).await,
+            Action::Edit(name) => {
+                let text = format!("Edited{unique:0>10}");
+                let patch = match name {
+                    "config" => json!({"data": {"word": text}}),
+                    "reader" => json!({"rules": [{"apiGroups": [""], "resources": [text], "verbs": ["get"]}]}),
+                    _ => {
+                        self.model.token.edit(BASE64_STANDARD.encode(&text).into());
+                        json!({"data": {"value": BASE64_STANDARD.encode(&text)}})
+                    }
+                };
+                self.cluster.send("PATCH", &path_of(&self.now.objects[name]), &patch).await;
+            }
+            Action::Delete(name) => {
+                self.model.token.may_change |= name == "token";
+                self.cluster.send("DELETE", &path_of(&self.now.objects[name]), &json!({})).await;
+            }
+            Action::Scale => {
+                let web = &self.now.objects["web"];
+                let replicas = if web["spec"]["replicas"] == 2 { 3 } else { 2 };
+                self.cluster
+                    .send("PATCH", &format!("{}/scale", path_of(web)), &json!({"spec": {"replicas": replicas}}))
+                    .await;
+            }
+            Action::Rotate => {
+                self.model.password.may_change = true;
+                self.annotate(ROTATE_SECRETS, Some(&format!("password@{unique}"))).await;
+            }
+            Action::Grant(rule) => {
+                self.model.replaced_authority = Some((self.model.authority, Instant::now()));
+                self.model.authority.rule = rule;
+                self.configure();
+            }
+            Action::Approval { wide, given } => self.set_approval(wide, given).await,
+            Action::TakeOver { allow_changes: false } => self.annotate(TAKE_OVER, Some("true")).await,
+            Action::TakeOver { allow_changes: true } => {
+                // Only a record shows which values Helm generated.
+                self.model.password.may_change |= self.lacks_helm_record;
+                self.annotate(TAKE_OVER_ALLOW_CHANGES, Some("true")).await;
+            }
+            Action::Suspend(suspend) => {
+                self.model.is_suspended = suspend;
+                self.configure();
+            }
+            Action::Prune(pruning) => self.prune(pruning).await,
+            Action::Wait | Action::Restart => {}
+        }
+    }
+
+    async fn prune(&mut self, pruning: Pruning) {
+        self.model.pruning = Some(pruning);
+        if pruning == Pruning::OrphanPolicy {
+            self.change(json!({"deletionPolicy": "Orphan"})).await;
+        }
+        let path = if pruning == Pruning::Crd { CRD.to_owned() } else { format!("{APPLICATIONS}/app") };
+        let propagation = if pruning == Pruning::CascadeOrphan { "Orphan" } else { "Background" };
+        let options = json!({"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": propagation});
+        self.cluster.send("DELETE", &path, &options).await;
+    }
+
+    fn configure(&self) {
+        self.cluster.configure(&configuration(self.model.authority.rule, self.model.is_suspended));
+    }
+
+    async fn set_approval(&mut self, wide: bool, given: bool) {
+        self.model.authority.approvals[usize::from(wide)] = given;
+        let name = if wide { "wide" } else { "narrow" };
+        if given {
+            let spec = json!({
+                "packageRepositoryName": "local", "packageName": "shop", "namespaces": ["default"],
+                "permissions": package::permissions(wide),
+            });
+            let approval = json!({
+                "apiVersion": "deckhouse.io/v1alpha1", "kind": "ApplicationApproval", "metadata": {"name": name}, "spec": spec,
+            });
+            self.cluster.send("POST", APPROVALS, &approval).await;
+        } else {
+            self.cluster.send("DELETE", &format!("{APPROVALS}/{name}"), &json!({})).await;
+        }
+    }
+
+    async fn change(&self, spec: Value) {
+        self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &json!({"spec": spec})).await;
+    }
+
+    async fn annotate(&self, key: &str, value: Option<&str>) {
+        let patch = json!({"metadata": {"annotations": {key: value}}});
+        self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &patch).await;
+    }
+}
+
+fn path_of(object: &Value) -> String {
+    format!("{}/{}", collection(object["kind"].as_str().unwrap()), object["metadata"]["name"].as_str().unwrap())
+}

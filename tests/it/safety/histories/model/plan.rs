@@ -1,0 +1,156 @@
+//! Makes a plan while the operator's writes are held back, and compares it with what the operator then does.
+
+use std::sync::Arc;
+
+use barbless::driver::instance::{Bundles, Grants};
+use barbless::plan::{Change, Document, PlanRequest, foresee};
+use barbless::report::Report;
+use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
+use barbless_domain::configuration::Configuration;
+use barbless_domain::event::Failure;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::package::PackageSource;
+use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
+use futures::future::BoxFuture;
+use serde_json::{Value, json};
+
+use super::checks::{GrantRule, Model, Outcome, Violation};
+use super::cluster::{Snapshot, TestCluster};
+use super::history::configuration;
+use super::package::{self, BROKEN_VERSION, OBJECTS};
+
+struct Version(u8);
+
+impl Bundles for Version {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async { Ok(package::source(self.0)) })
+    }
+}
+
+pub(super) struct Prediction {
+    /// What the plan was made against.
+    start: Snapshot,
+    version: u8,
+    plan: Result<Document, Report>,
+}
+
+/// The version that the operator is to run.
+fn wanted_version(snapshot: &Snapshot) -> Option<u8> {
+    let application = &snapshot.application;
+    package::version_number(&application["status"]["update"]["selected"]["version"])
+        .or_else(|| package::version_number(&application["spec"]["packageVersion"]))
+}
+
+/// The parts of an object that an apply can change.
+fn content(object: &Value) -> Value {
+    let mut object = object.clone();
+    let mut annotations = object["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
+    annotations.remove("deployment.kubernetes.io/revision");
+    let metadata = &object["metadata"];
+    object["metadata"] = json!({"uid": metadata["uid"], "labels": metadata["labels"], "annotations": annotations});
+    object["status"] = Value::Null;
+    object
+}
+
+impl Prediction {
+    /// `None` if the operator is not about to reconcile the spec, for a reason that is outside a plan.
+    pub(super) async fn make(cluster: &TestCluster, model: &Model) -> Option<Self> {
+        let start = cluster.snapshot().await;
+        let version = wanted_version(&start)?;
+        let automatic_rollback = &start.application["status"]["update"]["selected"]["rollback"]["revision"];
+        let is_busy =
+            start.is_terminating() || start.annotation(ROLLBACK_TO).is_some() || automatic_rollback.is_number();
+        if is_busy || model.is_suspended || !model.authority.admits(Some(version)) {
+            return None;
+        }
+        // As with `--grants`, which has no approvals.
+        let rule = if model.authority.rule == GrantRule::Narrow { GrantRule::Narrow } else { GrantRule::Wide };
+        let configuration = Configuration::parse("config.yaml", &configuration(rule, false).to_string()).unwrap();
+        let spec = &start.application["spec"];
+        let request = PlanRequest {
+            id: ApplicationId::new("default", "app").unwrap(),
+            package: "shop".to_owned(),
+            version: package::version_name(version),
+            bundles: Arc::new(Version(version)),
+            grants: Grants::Configured(configuration.trust("local", "shop", "default")),
+            settings: spec["settings"].clone(),
+            maintenance: spec["maintenance"].is_string(),
+            take_over: start.annotation(TAKE_OVER).is_some(),
+            resource_requests: Vec::new(),
+            rules: Vec::new(),
+            skip_helm_hooks: false,
+            show_secrets: true,
+            now: barbless::driver::now(),
+            cluster: String::new(),
+        };
+        let plan = Box::pin(foresee(cluster.client(), cluster.sandbox.clone(), &request)).await;
+        Some(Self { start, version, plan })
+    }
+
+    fn problem(&self) -> Option<String> {
+        match &self.plan {
+            Ok(plan) => plan.problems.first().map(|it| format!("{}: {}", it.reason, it.message)),
+            Err(report) => Some(format!("{}: {}", report.code, report.message)),
+        }
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let objects = self.plan.iter().flat_map(|plan| &plan.objects).filter(|it| it.change != Change::Unchanged);
+        let changes = Vec::from_iter(objects.map(|it| format!("{} {}", it.change.as_str(), it.target.name)));
+        let (action, notes) =
+            self.plan.as_ref().map_or(("error", &[][..]), |plan| (plan.action.as_str(), plan.notes.as_slice()));
+        let problem = self.problem().unwrap_or_default();
+        format!("{action} of version {}: {changes:?} {notes:?} {problem:.300}", self.version)
+    }
+
+    pub(super) fn check(&self, step: &Outcome<'_>, coverage: &mut Vec<&'static str>) -> Result<(), Violation> {
+        let has_updates = [&self.start, step.after].iter().any(|it| it.application["status"]["update"].is_object());
+        let wrote_another = step.writes.iter().any(|write| write.version.is_some_and(|it| it != self.version));
+        if has_updates && (wrote_another || wanted_version(step.after) != Some(self.version)) {
+            // An automatic update or rollback chose another version than the one that was planned.
+            return Ok(());
+        }
+        self.compare(step.after, coverage).map_err(|detail| Violation::new("plan", detail))
+    }
+
+    fn compare(&self, after: &Snapshot, coverage: &mut Vec<&'static str>) -> Result<(), String> {
+        let stalled = after.stalled();
+        if let Some(problem) = self.problem() {
+            coverage.push("plan with a problem");
+            return stalled.map(drop).ok_or(format!("the operator succeeded, but the plan reported {problem}"));
+        }
+        let plan = self.plan.as_ref().unwrap();
+        let needs_approval = plan.notes.iter().any(|note| note.contains("barbless approve"));
+        if stalled == Some(APPROVAL_REQUIRED) {
+            return needs_approval.then_some(()).ok_or("the plan did not note that approval is needed".to_owned());
+        }
+        if needs_approval && self.start.annotation(APPROVE_DELETION).is_none() {
+            return Err("the plan noted an approval that the operator did not wait for".to_owned());
+        }
+        let applies = plan.action != "none";
+        if stalled.is_some() && !(applies && self.version == BROKEN_VERSION) {
+            return Err(format!("the plan had no problem, but the operator is {}", after.describe()));
+        }
+        let [from, to] = [&self.start, after].map(|it| it.revisions().into_keys().next_back());
+        if applies != (from != to) {
+            return Err(format!("the action was {}, but the revision went from {from:?} to {to:?}", plan.action));
+        }
+        for name in OBJECTS {
+            let actual = match [&self.start, after].map(|it| it.objects.get(name).map(content)) {
+                [old, new] if old == new => Change::Unchanged,
+                [None, _] => Change::Create,
+                [_, None] => Change::Delete,
+                _ => Change::Change,
+            };
+            let predicted = match plan.objects.iter().find(|it| it.target.name == name).map(|it| it.change) {
+                None | Some(Change::Left | Change::Keep) => Change::Unchanged,
+                Some(change) => change,
+            };
+            if actual != predicted {
+                return Err(format!("{name}: the plan said {predicted:?}, the operator's result is {actual:?}"));
+            }
+        }
+        coverage.push(if applies { "plan with changes" } else { "plan without changes" });
+        Ok(())
+    }
+}
