@@ -2,6 +2,10 @@
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -71,6 +75,13 @@ spec:
                 required:
                 - enabled
                 type: object
+              deletionPolicy:
+                description: What deleting an Application does to its release.
+                enum:
+                - Delete
+                - Orphan
+                nullable: true
+                type: string
               driftDetection:
                 description: Detection of edited and deleted objects.
                 nullable: true
@@ -331,6 +342,29 @@ spec:
             description: The observed state of an application.
             nullable: true
             properties:
+              blockedBy:
+                description: What keeps the application from making progress.
+                nullable: true
+                properties:
+                  binding:
+                    description: The binding of that hook that is not synchronised.
+                    nullable: true
+                    type: string
+                  hook:
+                    description: >-
+                      The hook whose binding is not synchronised, or else the queued hook that has
+                      failed most often.
+                    nullable: true
+                    type: string
+                  module:
+                    description: The module that fails or awaits approval before this one.
+                    nullable: true
+                    type: string
+                  rollback:
+                    description: The reason code with which the requested rollback is refused.
+                    nullable: true
+                    type: string
+                type: object
               conditions:
                 description: Conditions of the application.
                 items:
@@ -482,6 +516,22 @@ spec:
                 - id
                 - version
                 type: object
+              pendingDeletion:
+                description: The loss of data that waits for `barbless approve`.
+                nullable: true
+                properties:
+                  id:
+                    description: Identifies the request, for `barbless approve --id`.
+                    type: string
+                  objects:
+                    description: The objects that would be deleted or lose fields, up to 100.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - id
+                - objects
+                type: object
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -590,6 +640,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -703,6 +757,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -765,6 +823,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -946,6 +1008,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -1188,7 +1254,7 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: "`Active`, or `Error` if the registry could not be listed."
+                description: "`Active`, `Error` if the registry could not be listed, or `Terminating` while Applications keep it from being deleted."
                 type: string
               syncTime:
                 description: Time of the last scan, RFC 3339.
@@ -1211,6 +1277,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse
@@ -1283,6 +1353,29 @@ spec:
             description: The observed state of an application.
             nullable: true
             properties:
+              blockedBy:
+                description: What keeps the application from making progress.
+                nullable: true
+                properties:
+                  binding:
+                    description: The binding of that hook that is not synchronised.
+                    nullable: true
+                    type: string
+                  hook:
+                    description: >-
+                      The hook whose binding is not synchronised, or else the queued hook that has
+                      failed most often.
+                    nullable: true
+                    type: string
+                  module:
+                    description: The module that fails or awaits approval before this one.
+                    nullable: true
+                    type: string
+                  rollback:
+                    description: The reason code with which the requested rollback is refused.
+                    nullable: true
+                    type: string
+                type: object
               conditions:
                 description: Conditions of the application.
                 items:
@@ -1434,6 +1527,22 @@ spec:
                 - id
                 - version
                 type: object
+              pendingDeletion:
+                description: The loss of data that waits for `barbless approve`.
+                nullable: true
+                properties:
+                  id:
+                    description: Identifies the request, for `barbless approve --id`.
+                    type: string
+                  objects:
+                    description: The objects that would be deleted or lose fields, up to 100.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - id
+                - objects
+                type: object
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -1537,6 +1646,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: barbless
     heritage: deckhouse

@@ -149,6 +149,23 @@ pub struct ApplicationSpec {
     pub deletion_policy: Option<DeletionPolicy>,
 }
 
+/// What keeps an application from making progress.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BlockedBy {
+    /// The hook whose binding is not synchronised, or else the queued hook that has failed most often.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hook: Option<String>,
+    /// The binding of that hook that is not synchronised.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub binding: Option<String>,
+    /// The module that fails or awaits approval before this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub module: Option<String>,
+    /// The reason code with which the requested rollback is refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<String>,
+}
+
 /// What deleting an Application does to its release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -255,6 +272,9 @@ pub struct ApplicationStatus {
     /// The loss of data that waits for `barbless approve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_deletion: Option<PendingDeletion>,
+    /// What keeps the application from making progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocked_by: Option<BlockedBy>,
     /// Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
     /// the `failed` versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -579,7 +599,7 @@ pub struct PackageRepositoryStatus {
     /// The generation that was last scanned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Active`, or `Error` if the registry could not be listed.
+    /// `Active`, `Error` if the registry could not be listed, or `Terminating` while Applications keep it from being deleted.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub phase: String,
     /// Time of the last scan, RFC 3339.

@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod bundle;
+pub mod documents;
 pub mod files;
 pub mod flags;
 pub mod format;

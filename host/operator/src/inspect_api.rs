@@ -8,8 +8,9 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
+use barbless_engine::documents::Redacted;
 use barbless_engine::report::Report;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::Semaphore;
 
 use crate::server::ClientCertificates;
@@ -94,14 +95,14 @@ async fn handle(
     ([(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], response).into_response()
 }
 
-async fn in_time(work: impl Future<Output = Result<Value, Report>>) -> Result<Value, Report> {
+async fn in_time(work: impl Future<Output = Result<Redacted, Report>>) -> Result<Redacted, Report> {
     tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
         Report::new("TimedOut", format!("the operator did not respond within {WORK_TIME:?}"))
             .hint("narrow the request, or check the API server")
     })?
 }
 
-async fn document(shared: &Shared, query: &Query) -> Result<Value, Report> {
+async fn document(shared: &Shared, query: &Query) -> Result<Redacted, Report> {
     let reader = Reader {
         cluster: &shared.cluster,
         operator_namespace: &shared.config.namespace,

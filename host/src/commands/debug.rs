@@ -7,12 +7,14 @@
 use std::path::PathBuf;
 
 use barbless_domain::identity::ApplicationId;
-use barbless_engine::format::list;
+use barbless_engine::documents::{self, AnnotationChange, Dump, List, Queue as QueueDocument};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::Recording;
 use barbless_operator::inspect_api::query::Options;
 use barbless_operator::inspect_api::query::{Query, Scope, View};
 use barbless_operator::inspect_api::status;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
@@ -29,7 +31,7 @@ mod rollback;
 mod session;
 mod text;
 
-type Table = fn(&Value, Style) -> String;
+type Table<T> = fn(&T, Style) -> String;
 
 /// Runs a command.
 pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
@@ -52,8 +54,11 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
         DebugCommand::Retry(args) => annotate(&args.named, args.output, requests::retry).await,
         DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
         DebugCommand::History(args) => {
-            let table = if args.revision.is_some() { text::revision } else { text::history };
-            one(&args.one, View::History, Options { revision: args.revision, ..plain }, table).await
+            let options = Options { revision: args.revision, ..plain };
+            match args.revision {
+                Some(_) => one(&args.one, View::History, options, text::revision).await,
+                None => one(&args.one, View::History, options, text::history).await,
+            }
         }
         DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await,
         DebugCommand::Skip(args) => {
@@ -63,20 +68,20 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
     }
 }
 
-async fn one(args: &One, view: View, options: Options, table: Table) -> Result<Exit, Report> {
+async fn one<T: DeserializeOwned>(args: &One, view: View, options: Options, table: Table<T>) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
     show(&session, Query { scope, view, options }, &args.format, table).await
 }
 
-async fn many(args: &Many, view: View, options: Options, table: Table) -> Result<Exit, Report> {
+async fn many<T: DeserializeOwned>(args: &Many, view: View, options: Options, table: Table<T>) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
     let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), args.all_namespaces)?;
     show(&session, Query { scope, view, options }, &args.format, table).await
 }
 
 /// Both systems, as far as the user may see them, unless a name or a namespace narrows it.
-async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
+async fn queues(args: &Many, table: Table<List<QueueDocument>>) -> Result<Exit, Report> {
     if args.application.is_some() || args.namespace.is_some() {
         return many(args, View::Queues, Options::default(), table).await;
     }
@@ -84,8 +89,8 @@ async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
     let options = Options { show_secrets: args.format.show_secrets, ..Options::default() };
     let (mut items, mut refusals) = (Vec::new(), Vec::new());
     for scope in [Scope::Modules, session.scope(None, None, args.all_namespaces)?] {
-        match session.ask(&Query { scope, view: View::Queues, options: options.clone() }).await {
-            Ok(document) => items.extend_from_slice(list(&document["items"])),
+        match session.items::<Value>(&Query { scope, view: View::Queues, options: options.clone() }).await {
+            Ok(queues) => items.extend(queues),
             Err(report) if report.exit == Exit::Denied && refusals.is_empty() => refusals.push(report),
             Err(report) => return Err(report),
         }
@@ -93,19 +98,33 @@ async fn queues(args: &Many, table: Table) -> Result<Exit, Report> {
     for report in refusals {
         output::tell(&format!("not all queues are shown: {}", printable(&report.message, false)));
     }
-    print(&json!({"items": items}), args.format.output, !args.format.no_headers, table)
+    print(&List { items }, args.format.output, !args.format.no_headers, table)
 }
 
-async fn show(session: &Session, mut query: Query, format: &Format, table: Table) -> Result<Exit, Report> {
+async fn show<T: DeserializeOwned>(
+    session: &Session,
+    mut query: Query,
+    format: &Format,
+    table: Table<T>,
+) -> Result<Exit, Report> {
     query.options.show_secrets = format.show_secrets;
     print(&session.ask(&query).await?, format.output, !format.no_headers, table)
 }
 
-fn print(document: &Value, output: Listing, headers: bool, table: Table) -> Result<Exit, Report> {
+/// JSON and YAML keep the fields that a newer operator has added.
+fn print<T: DeserializeOwned>(
+    document: &impl Serialize,
+    output: Listing,
+    headers: bool,
+    table: Table<T>,
+) -> Result<Exit, Report> {
+    let document = &json!(document);
     let text = match output {
         Listing::Json => format!("{document:#}\n"),
         Listing::Yaml => output::yaml(document)?,
-        Listing::Table | Listing::Wide => table(document, Style { wide: output == Listing::Wide, headers }),
+        Listing::Table | Listing::Wide => {
+            table(&documents::parse(document)?, Style { wide: output == Listing::Wide, headers })
+        }
     };
     if text.is_empty() {
         output::tell("nothing found");
@@ -123,8 +142,8 @@ pub(crate) async fn records(
     let session = Session::open(&selection.connection).await.map_err(no_cluster)?;
     let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces)?;
     let is_one = options.run.is_some() && !logs;
-    let document = session.ask(&Query { scope, view: if logs { View::Logs } else { View::Runs }, options }).await?;
-    Ok(if is_one { vec![document] } else { list(&document["items"]).to_vec() })
+    let query = Query { scope, view: if logs { View::Logs } else { View::Runs }, options };
+    if is_one { Ok(vec![session.ask(&query).await?]) } else { session.items(&query).await }
 }
 
 /// What `barbless replay` needs of a run, from the operator.
@@ -140,8 +159,8 @@ pub(crate) async fn platform(kubeconfig: Option<PathBuf>, context: Option<String
     let connection = cli::Connection { kubeconfig, context, ..cli::Connection::from_environment()? };
     let (scope, options) =
         (Scope::of_module(ApplicationId::GLOBAL)?, Options { show_secrets: true, ..Options::default() });
-    let mut document = Session::open(&connection).await?.ask(&Query { scope, view: View::Dump, options }).await?;
-    let platform = document.pointer_mut("/items/0/platform").map(Value::take);
+    let dumps: Vec<Dump> = Session::open(&connection).await?.items(&Query { scope, view: View::Dump, options }).await?;
+    let platform = dumps.into_iter().find_map(|it| it.platform);
     platform.ok_or_else(|| Report::new("BadAnswer", "the operator is older than this command"))
 }
 
@@ -167,7 +186,9 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
     let options = Options { show_secrets: args.show_secrets, ..Options::default() };
     let document = session.ask(&Query { scope, view: View::Render, options }).await?;
     match args.output {
-        None | Some(Listing::Yaml) => output::print(&text::manifests(&document)?).map(|()| Exit::Ok),
+        None | Some(Listing::Yaml) => {
+            output::print(&text::manifests(&documents::parse(&document)?)?).map(|()| Exit::Ok)
+        }
         Some(output) => print(&document, output, true, text::objects),
     }
 }
@@ -176,7 +197,7 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
 async fn annotate(
     named: &Named,
     output: Listing,
-    change: impl AsyncFnOnce(&Session, &Scope) -> Result<Value, Report>,
+    change: impl AsyncFnOnce(&Session, &Scope) -> Result<AnnotationChange, Report>,
 ) -> Result<Exit, Report> {
     let session = Session::open(&named.connection).await?;
     let scope = session.one(&named.application, named.namespace.as_deref())?;

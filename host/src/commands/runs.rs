@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use barbless_domain::run::RunRecord;
-use barbless_engine::format::{self, list, text_of};
-use barbless_engine::process;
+use barbless_engine::documents::{List, LogEntry, Redacted, Run, RunSummary, parse};
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_engine::run_store::{Archive, RunsError};
+use barbless_engine::run_store::{Archive, RunsError, shown};
+use barbless_engine::{format, process};
 use barbless_operator::inspect_api::query::Options;
-use barbless_operator::inspect_api::runs::{is_selected, keep_tail, log_entries, run_document, some_of};
+use barbless_operator::inspect_api::runs::{details, is_selected, keep_tail, log_entries, some_of, summary};
 use serde_json::{Value, json};
 
 use crate::cli::{Listing, Logs, Runs, Selection};
@@ -106,13 +106,15 @@ pub(crate) fn runs(args: &Runs) -> Result<Exit, Report> {
     let options = Options { show_secrets: args.show_secrets, failed: args.failed, ..options };
     let is_one = options.run.is_some();
     let mut rows = documents(&args.selection, application, options, false)?;
-    let document = if is_one { rows.pop().unwrap_or_default() } else { json!({ "items": rows }) };
+    let document = if is_one { rows.pop().unwrap_or_default() } else { json!(List { items: rows }) };
     match args.output {
         Listing::Json => print_json(&document)?,
         Listing::Yaml => output::print(&output::yaml(&document)?)?,
-        _ if is_one => output::print(&description(&document))?,
-        _ if rows.is_empty() => tell("no runs found"),
-        output => output::print(&table(&rows, output == Listing::Wide, !args.no_headers))?,
+        _ if is_one => output::print(&description(&parse(&document)?))?,
+        output => match parse::<List<RunSummary>>(&document)?.items.as_slice() {
+            [] => tell("no runs found"),
+            rows => output::print(&table(rows, output == Listing::Wide, !args.no_headers))?,
+        },
     }
     Ok(Exit::Ok)
 }
@@ -151,22 +153,26 @@ fn documents(
     };
     let mut documents = Vec::new();
     for record in &records {
+        let (show, secrets) = (options.show_secrets, shown::secrets_of(record, options.show_secrets));
         if logs {
-            documents.extend(log_entries(record, options.show_secrets));
-        } else {
-            let has_input = archive.has_input(record).map_err(|error| report(&error))?;
-            documents.push(run_document(record, Some(has_input), &options));
+            documents.extend(log_entries(record, show).iter().map(|it| Redacted::new(it, &secrets)));
+            continue;
         }
+        let has_input = Some(archive.has_input(record).map_err(|error| report(&error))?);
+        documents.push(match options.run {
+            Some(_) => Redacted::new(&details(record, has_input, show), &secrets),
+            None => Redacted::new(&summary(record, has_input, show), &secrets),
+        });
     }
     keep_tail(&mut documents, options.tail);
-    Ok(documents)
+    Ok(documents.into_iter().map(Redacted::into_json).collect())
 }
 
 fn print_json(document: &Value) -> Result<(), Report> {
     output::print(&format!("{document:#}\n"))
 }
 
-fn table(rows: &[Value], wide: bool, headers: bool) -> String {
+fn table(rows: &[RunSummary], wide: bool, headers: bool) -> String {
     let mut table = plain_table();
     if headers {
         let mut names = vec!["RUN", "STARTED", "APPLICATION", "HOOK", "TRIGGER", "RESULT", "DURATION"];
@@ -175,18 +181,19 @@ fn table(rows: &[Value], wide: bool, headers: bool) -> String {
         }
         table.set_header(names);
     }
-    for row in rows {
-        let usage = &row["usage"];
-        let mut cells =
-            Vec::from(["run", "started", "application", "hook", "binding", "result"].map(|it| word(&row[it])));
-        cells.push(milliseconds(&usage["wallUs"]));
+    for RunSummary { header: run, operations } in rows {
+        let mut cells = vec![run.run.to_string()];
+        cells.extend([&run.started, &run.application, &run.hook, &run.binding, &run.result].map(String::clone));
+        cells.push(milliseconds(run.usage.wall_us));
         if wide {
-            cells.extend(["attempt", "operations", "valuesChanges"].map(|it| word(&row[it])));
             cells.extend([
-                milliseconds(&usage["cpuUs"]),
-                kibibytes(&usage["memoryBytes"]),
-                row["replayable"].as_bool().map_or("-", |yes| if yes { "yes" } else { "no" }).to_owned(),
-                text_of(&row["component"]).chars().take(19).collect(),
+                run.attempt.to_string(),
+                operations.to_string(),
+                run.values_changes.to_string(),
+                milliseconds(run.usage.cpu_us),
+                kibibytes(run.usage.memory_bytes),
+                run.replayable.map_or("-", |yes| if yes { "yes" } else { "no" }).to_owned(),
+                run.component.chars().take(19).collect(),
             ]);
         }
         table.add_row(cells.iter().map(|cell| printable(cell, false)));
@@ -199,72 +206,68 @@ fn lines(table: &comfy_table::Table) -> String {
     table.to_string().lines().map(|line| format!("{}\n", line.trim())).collect()
 }
 
-fn milliseconds(us: &Value) -> String {
-    let us = us.as_u64().unwrap_or_default();
+fn milliseconds(us: u64) -> String {
     format!("{}.{:03} ms", us / 1000, us % 1000)
 }
 
-fn kibibytes(bytes: &Value) -> String {
-    format!("{} KiB", bytes.as_u64().unwrap_or_default() / 1024)
+fn kibibytes(bytes: u64) -> String {
+    format!("{} KiB", bytes / 1024)
 }
 
-/// A text without its quotes, or a number.
-fn word(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-}
-
-fn description(run: &Value) -> String {
+fn description(run: &Run) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: &str| {
         text.push_str(&printable(format!("{name:<14}{value}").trim_end(), false));
         text.push('\n');
     };
-    let field = |name: &str| word(&run[name]);
-    let (instance, usage) = (&run["instance"], &run["usage"]);
-    line("run", &field("run"));
-    line("application", &field("application"));
-    line("package", &format!("{} {}", word(&instance["packageName"]), word(&instance["packageVersion"])));
-    line("hook", &field("hook"));
-    let changes = run["trigger"]["events"].as_array().map(|it| format!(" ({} changes)", it.len())).unwrap_or_default();
-    line("trigger", &format!("{}{changes}, attempt {}", field("binding"), field("attempt")));
-    line("started", &field("started"));
-    let message = run["message"].as_str().map(|message| format!(": {message}")).unwrap_or_default();
-    line("result", &format!("{}{message}", field("result")));
-    if let Some(hint) = run["hint"].as_str() {
+    let (header, instance, usage) = (&run.header, &run.instance, &run.header.usage);
+    line("run", &header.run.to_string());
+    line("application", &header.application);
+    line("package", &format!("{} {}", instance.package_name, instance.package_version));
+    line("hook", &header.hook);
+    let changes = header.trigger.events.as_ref().map(|it| format!(" ({} changes)", it.len())).unwrap_or_default();
+    line("trigger", &format!("{}{changes}, attempt {}", header.binding, header.attempt));
+    line("started", &header.started);
+    let message = header.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+    line("result", &format!("{}{message}", header.result));
+    if let Some(hint) = &run.hint {
         line("help", hint);
     }
-    for frame in list(&run["backtrace"]) {
-        line("", text_of(frame));
+    for frame in run.backtrace.iter().flatten() {
+        line("", frame);
     }
-    line("took", &format!("{}, {} of CPU time", milliseconds(&usage["wallUs"]), milliseconds(&usage["cpuUs"])));
-    line("memory", &format!("{}, {} host calls", kibibytes(&usage["memoryBytes"]), usage["hostCalls"]));
-    line("component", &field("component"));
-    let replay = match run["replayable"].as_bool() {
+    line("took", &format!("{}, {} of CPU time", milliseconds(usage.wall_us), milliseconds(usage.cpu_us)));
+    line("memory", &format!("{}, {} host calls", kibibytes(usage.memory_bytes), usage.host_calls));
+    line("component", &header.component);
+    let replay = match header.replayable {
         Some(true) => " (kept: barbless replay can run it again)",
         Some(false) => " (not kept: too large, or evicted)",
         None => "",
     };
-    line("input", &format!("{}{replay}", field("inputDigest")));
-    for (binding, snapshot) in run["snapshots"].as_object().into_iter().flatten() {
-        let what = match snapshot["notSynchronised"].as_str() {
-            None => format!("{} objects, {} bytes", snapshot["objects"], snapshot["bytes"]),
+    line("input", &format!("{}{replay}", header.input_digest));
+    for (binding, snapshot) in &run.snapshots {
+        let what = match &snapshot.not_synchronised {
+            None => format!("{} objects, {} bytes", snapshot.objects.unwrap_or(0), snapshot.bytes.unwrap_or(0)),
             Some(why) => format!("not synchronised: {why}"),
         };
         line("snapshot", &format!("{binding}: {what}"));
     }
-    for operation in list(&run["operations"]) {
-        line("operation", text_of(&operation["summary"]));
+    for operation in &run.operations {
+        line("operation", &operation.summary);
     }
-    for change in list(&run["values"]) {
+    for change in &run.values {
         // The value is in -o yaml, masked unless it is asked for.
-        let verb = if change["set"].is_string() { "set" } else { "remove" };
-        line("values", &format!("{verb} {}", text_of(&change[verb])));
+        let (verb, pointer) = if change.set.is_some() { ("set", &change.set) } else { ("remove", &change.remove) };
+        line("values", &format!("{verb} {}", pointer.as_deref().unwrap_or_default()));
     }
-    for one in list(&run["metrics"]) {
-        line("metric", &format!("{} = {}", text_of(&one["name"]), one["value"]));
+    for one in &run.metrics {
+        match &one.expire {
+            Some(group) => line("metric", &format!("expire {group}")),
+            None => line("metric", &format!("{} = {}", one.name.as_deref().unwrap_or_default(), json!(one.value))),
+        }
     }
-    for one in list(&run["log"]) {
-        line("log", text_of(one));
+    for one in &run.log {
+        line("log", one);
     }
     text
 }
@@ -284,9 +287,9 @@ pub(crate) fn logs(args: &Logs) -> Result<Exit, Report> {
 
 /// Polls until it is interrupted. It outlasts a restart of the operator, whose run IDs start again.
 fn follow(args: &Logs, application: Option<&str>, options: Options) -> Result<Exit, Report> {
-    let run_of = |entry: &Value| json!([entry["application"], entry["run"], entry["started"]]).to_string();
+    let run_of = |entry: &Value| parse::<LogEntry>(entry).ok().map(|it| (it.application, it.run, it.started));
     let mut entries = documents(&args.selection, application, Options { tail: None, ..options.clone() }, true)?;
-    let mut seen: BTreeSet<String> = entries.iter().map(run_of).collect();
+    let mut seen: BTreeSet<_> = entries.iter().map(run_of).collect();
     keep_tail(&mut entries, args.tail);
     print_logs(args, &entries)?;
     let (options, mut is_interrupted) = (Options { tail: Some(FOLLOW_LINES), ..options }, false);
@@ -318,7 +321,7 @@ fn print_logs(args: &Logs, entries: &[Value]) -> Result<(), Report> {
             Listing::Json => text.push_str(&format!("{entry}\n")),
             Listing::Yaml => text.push_str(&format!("---\n{}", output::yaml(entry)?)),
             Listing::Table | Listing::Wide => {
-                text.push_str(&log_line(entry, args.output == Listing::Wide));
+                text.push_str(&log_line(&parse(entry)?, args.output == Listing::Wide));
                 text.push('\n');
             }
         }
@@ -327,15 +330,14 @@ fn print_logs(args: &Logs, entries: &[Value]) -> Result<(), Report> {
 }
 
 /// `12 feeds info: the list of feeds changed count=2`, with the time and the application first if there is room.
-fn log_line(entry: &Value, wide: bool) -> String {
-    let part = |name: &str| entry[name].as_str().unwrap_or_default();
+fn log_line(entry: &LogEntry, wide: bool) -> String {
     let mut line = String::new();
     if wide {
-        line.push_str(&format!("{} {} ", part("started"), part("application")));
+        line.push_str(&format!("{} {} ", entry.started, entry.application));
     }
-    line.push_str(&format!("{} {} {}: {}", entry["run"], part("hook"), part("level"), part("message")));
-    for (name, value) in entry["fields"].as_object().into_iter().flatten() {
-        line.push_str(&format!(" {name}={}", value.as_str().unwrap_or_default()));
+    line.push_str(&format!("{} {} {}: {}", entry.run, entry.hook, entry.level, entry.message));
+    for (name, value) in &entry.fields {
+        line.push_str(&format!(" {name}={value}"));
     }
     printable(&line, false)
 }

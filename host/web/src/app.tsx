@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { useConnection } from "./api/connection";
-import type { Session } from "./api/documents";
+import type { SessionInfo as Session } from "./api/documents";
 import { useResource } from "./api/resource";
 import { SessionContext } from "./api/session";
 import type { Subject } from "./api/subject";

@@ -2,6 +2,7 @@
 
 mod access;
 mod history;
+mod typescript;
 pub(crate) mod web;
 
 use serde_json::{Value, json};

@@ -39,6 +39,27 @@ pub struct TaskView {
     pub error: Option<Failure>,
 }
 
+/// What an application waits for, as `status.blockedBy`. Internal: not part of the stable API.
+///
+/// A failing lifecycle hook is not named here; it is the last failed run in `status.recentRuns`.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct BlockedBy {
+    /// The hook whose binding is not synchronised, or else the queued hook that has failed most often.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hook: Option<String>,
+    /// The binding of that hook that is not synchronised.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binding: Option<String>,
+    /// The module that fails or awaits approval before this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub module: Option<String>,
+    /// The reason code with which the requested rollback is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<String>,
+}
+
 impl TaskView {
     pub(crate) fn of<T>(entry: &Entry<T>, name: &'static str, now: Time) -> Self {
         let waits = entry.running.is_none() && entry.not_before > now && entry.not_before != Time::NEVER;
@@ -121,6 +142,23 @@ impl App {
         }
     }
 
+    /// `None` if nothing of that kind blocks it. Internal: not part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn blocked_by(&self) -> Option<BlockedBy> {
+        let facts = self.facts();
+        let (hook, binding) = facts.degraded.keys().next().cloned().unzip();
+        let failing = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
+        // A removal waits for neither.
+        let blocked = BlockedBy {
+            hook: hook.or_else(|| failing.map(|(hook, _)| hook.clone())).filter(|_| !self.is_removing()),
+            binding: binding.filter(|_| !self.is_removing()),
+            module: facts.held_up_by.clone(),
+            rollback: facts.refused_rollback.as_ref().map(|it| it.reason.clone()),
+        };
+        (blocked != BlockedBy::default()).then_some(blocked)
+    }
+
     /// Whether its schedules and watches are on.
     #[must_use]
     pub fn is_listening(&self) -> bool {
@@ -173,5 +211,27 @@ impl App {
             StatusCondition { kind: kind.to_owned(), status: status.to_owned(), reason, message }
         });
         shown.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::identity::ApplicationId;
+
+    #[test]
+    fn blockers_are_named_by_their_fields() {
+        let mut app = App::new(ApplicationId::new("demo", "web").unwrap());
+        assert_eq!(app.blocked_by(), None);
+        app.facts.failing_hooks.entry("rare".to_owned()).or_default().times = 1;
+        app.facts.failing_hooks.entry("often".to_owned()).or_default().times = 2;
+        assert_eq!(serde_json::json!(app.blocked_by()), serde_json::json!({"hook": "often"}));
+        app.facts.degraded.insert(("watcher".to_owned(), "pods".to_owned()), "denied".to_owned());
+        app.facts.held_up_by = Some("cni".to_owned());
+        app.facts.refused_rollback = Some(Failure::new("NoSuchRevision", ""));
+        assert_eq!(
+            serde_json::json!(app.blocked_by()),
+            serde_json::json!({"hook": "watcher", "binding": "pods", "module": "cni", "rollback": "NoSuchRevision"})
+        );
     }
 }

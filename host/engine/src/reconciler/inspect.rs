@@ -1,7 +1,7 @@
 //! What a running application has in memory, as documents.
 //!
 //! The locks of the application are held only to clone what is shared. Objects are masked here, where it is known what
-//! they are; the caller masks the whole document with [`Inspection::secrets`].
+//! they are; the whole document is masked when it is serialized, with [`Inspection::secrets`].
 
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use barbless_cluster::Record;
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
+use barbless_domain::pipeline::inspect::QueueView;
 use barbless_domain::release::Plan;
 use barbless_domain::run::{RunRecord, SnapshotState};
 use barbless_domain::schedule::Zone;
@@ -16,6 +17,10 @@ use serde_json::{Value, json};
 
 use super::instance::LoadedPackage;
 use super::{Context, Handle, now, release};
+use crate::documents::{
+    Dump, HookState, PackageState, Queue, RenderedObject, Schedule, Scheduling, Snapshot, SnapshotObject, ValueOrigin,
+    convert,
+};
 use crate::format::{moment, spelled, text_of};
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
@@ -113,11 +118,12 @@ impl Inspection {
     }
 
     /// The rendered objects.
-    pub fn manifests(&self, secrets: &Secrets) -> Vec<Value> {
-        let objects = self.plan.iter().flat_map(|plan| objects_of(plan));
-        objects
-            .map(|(source, object)| json!({"source": source, "object": secrets.mask_objects(None, Some(object)).1}))
-            .collect()
+    pub fn manifests(&self, secrets: &Secrets) -> Vec<RenderedObject> {
+        let objects = self.plan.iter().flat_map(|plan| objects_of(plan)).map(|(source, object)| RenderedObject {
+            source: source.clone(),
+            object: secrets.mask_objects(None, Some(object)).1.unwrap_or_default(),
+        });
+        objects.collect()
     }
 
     fn namespace(&self) -> Option<&str> {
@@ -125,20 +131,16 @@ impl Inspection {
     }
 
     /// The queues.
-    pub fn queues(&self) -> Vec<Value> {
-        let queues = self.app.queue_views(now()).into_iter().map(|queue| {
-            let (system, name) = if self.app.id().is_module() {
-                (ADDON_OPERATOR, spelled(None, &queue.name))
-            } else {
-                ("marketplace", queue.name)
-            };
-            json!({"system": system, "name": name, "length": queue.length, "tasks": queue.tasks})
+    pub fn queues(&self) -> Vec<Queue> {
+        let queues = self.app.queue_views(now()).into_iter().map(|queue| match self.app.id().is_module() {
+            true => Queue::new(ADDON_OPERATOR, QueueView { name: spelled(None, &queue.name), ..queue }),
+            false => Queue::new("marketplace", queue),
         });
         queues.collect()
     }
 
     /// One document for each kubernetes binding, of one hook or of all.
-    pub fn snapshots(&self, only: Option<&str>, secrets: &Secrets) -> Vec<Value> {
+    pub fn snapshots(&self, only: Option<&str>, secrets: &Secrets) -> Vec<Snapshot> {
         let mut documents = Vec::new();
         for (hook, binding, state) in self.snapshots.iter().filter(|(hook, ..)| only.is_none_or(|only| only == hook)) {
             // All of a Secret: kubectl keeps a copy of its contents in an annotation.
@@ -146,20 +148,25 @@ impl Inspection {
                 "Secret" => Some(secrets.mask_all(value)),
                 _ => secrets.mask_objects(None, Some(value)).1,
             };
-            let mut document =
-                json!({"hook": hook, "binding": binding.name, "apiVersion": binding.api_version, "kind": binding.kind});
+            let mut document = Snapshot {
+                hook: hook.clone(),
+                binding: binding.name.clone(),
+                api_version: binding.api_version.clone(),
+                kind: binding.kind.clone(),
+                ..Snapshot::default()
+            };
             match state {
-                SnapshotState::NotSynchronised(why) => document["notSynchronised"] = json!(why),
+                SnapshotState::NotSynchronised(why) => document.not_synchronised = Some(why.clone()),
                 SnapshotState::Ready(snapshot) => {
-                    let items = snapshot.items.iter().map(|item| {
-                        json!({
-                            "namespace": item.namespace, "name": item.name,
-                            "projection": masked(&item.projection), "object": item.object.as_ref().and_then(masked),
-                        })
+                    let items = snapshot.items.iter().map(|item| SnapshotObject {
+                        namespace: item.namespace.clone(),
+                        name: item.name.clone(),
+                        projection: masked(&item.projection).unwrap_or_default(),
+                        object: item.object.as_ref().and_then(masked),
                     });
-                    document["objects"] = items.collect();
-                    document["count"] = json!(snapshot.items.len());
-                    document["bytes"] = json!(snapshot.sum().bytes);
+                    document.objects = Some(items.collect());
+                    document.count = Some(snapshot.items.len());
+                    document.bytes = Some(snapshot.sum().bytes);
                 }
             }
             documents.push(document);
@@ -176,7 +183,7 @@ impl Inspection {
     }
 
     /// Whether it may run, and what is due when.
-    pub fn scheduler(&self) -> Value {
+    pub fn scheduler(&self) -> Scheduling {
         let manifest = self.package.as_ref().map(|loaded| &loaded.package.manifest);
         let platform = self.context.services.platform.borrow().clone();
         let unmet = manifest.map(|it| it.requirements.unmet(&platform.seen_by(&it.name))).unwrap_or_default();
@@ -187,49 +194,67 @@ impl Inspection {
                 let known = self.app.is_listening() && !schedule.as_str().contains("@every");
                 let next = schedule.next(now().0.cast_signed(), &Zone::utc()).filter(|_| known);
                 let next = next.map(|ms| moment(ms.cast_unsigned()));
-                schedules.push(json!({"hook": hook.name(), "name": name, "crontab": schedule.as_str(), "next": next}));
+                schedules.push(Schedule {
+                    hook: hook.name().to_owned(),
+                    name: name.clone(),
+                    crontab: schedule.as_str().to_owned(),
+                    next,
+                });
             }
         }
-        json!({
-            "namespace": self.namespace(), "name": self.app.id().name(),
-            "package": manifest.map(|it| &it.name), "version": manifest.map(|it| &it.version),
-            "state": self.app.scheduling(), "lastCause": self.app.last_cause().as_str(),
-            "requirements": manifest.map(|it| &it.requirements), "unmet": unmet,
-            "schedules": schedules, "nextDriftCheck": self.app.next_drift_check().map(|time| moment(time.0)),
-        })
+        Scheduling {
+            namespace: self.namespace().map(str::to_owned),
+            name: self.app.id().name().to_owned(),
+            package: manifest.map(|it| it.name.clone()),
+            version: manifest.map(|it| it.version.to_string()),
+            state: self.app.scheduling().to_owned(),
+            last_cause: self.app.last_cause().as_str().to_owned(),
+            requirements: json!(manifest.map(|it| &it.requirements)),
+            unmet: convert(&unmet),
+            schedules,
+            next_drift_check: self.app.next_drift_check().map(|time| moment(time.0)),
+            ..Scheduling::default()
+        }
     }
 
     /// Everything but snapshots, manifests and runs.
-    pub fn dump(&self, secrets: &Secrets) -> Value {
+    pub fn dump(&self, secrets: &Secrets) -> Dump {
         let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
         let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
         let package = self.package.as_ref().map(|loaded| {
-            let hooks = loaded.hooks.iter().map(|hook| {
-                let mut document = json!(hook.declaration);
-                document["component"] = json!(hook.component);
-                document["digest"] = json!(loaded.components.get(hook.name()).map(|it| &it.digest));
-                document
+            let hooks = loaded.hooks.iter().map(|hook| HookState {
+                component: hook.component.clone(),
+                digest: loaded.components.get(hook.name()).map(|it| it.digest.clone()),
+                ..convert(&hook.declaration)
             });
-            json!({
-                "manifest": loaded.package.manifest, "digest": loaded.package.digest, "images": loaded.package.images,
-                "grant": loaded.grant, "hooks": hooks.collect::<Value>(),
-            })
+            PackageState {
+                manifest: json!(loaded.package.manifest),
+                digest: json!(loaded.package.digest),
+                images: json!(loaded.package.images),
+                grant: json!(loaded.grant),
+                hooks: hooks.collect(),
+            }
         });
-        let (steps, origins) = {
+        let (steps, value_origins) = {
             let data = self.context.instance.data();
             let patches = data.values.iter().flat_map(|values| values.patches().entries());
             let set = patches.filter(|it| it.change.value.is_some());
-            (
-                data.steps.document(),
-                Value::from_iter(set.map(|it| json!({"pointer": it.change.pointer, "hook": it.hook}))),
-            )
+            let origins = set.map(|it| ValueOrigin { pointer: it.change.pointer.clone(), hook: it.hook.clone() });
+            (data.steps.document(), Vec::from_iter(origins))
         };
-        json!({
-            "steps": steps, "valueOrigins": origins,
-            "namespace": self.namespace(), "name": self.app.id().name(),
-            "desired": desired, "status": self.app.status(),
-            "internalConditions": self.app.internal_conditions(), "package": package,
-            "settings": masked(&self.settings), "values": masked(&self.values), "queues": self.queues(),
-        })
+        Dump {
+            namespace: self.namespace().map(str::to_owned),
+            name: self.app.id().name().to_owned(),
+            desired: convert(&desired),
+            status: json!(self.app.status()),
+            internal_conditions: convert(&self.app.internal_conditions()),
+            package,
+            settings: masked(&self.settings),
+            values: masked(&self.values),
+            value_origins,
+            queues: self.queues(),
+            steps: convert(&steps),
+            platform: None,
+        }
     }
 }

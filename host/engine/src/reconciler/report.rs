@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::EventType;
-use barbless_cluster::crd::{PendingApproval, Url};
+use barbless_cluster::crd::{BlockedBy, PendingApproval, Url};
 use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
@@ -100,6 +100,12 @@ pub(super) fn package_conditions(context: &Context) -> Vec<StatusCondition> {
 fn shown(context: &Context, state: &State, status: &Status) -> barbless_cluster::ApplicationStatus {
     let mut shown = barbless_cluster::ApplicationStatus::from(status);
     state.read(|app| {
+        shown.blocked_by = app.blocked_by().map(|it| BlockedBy {
+            hook: it.hook,
+            binding: it.binding,
+            module: it.module,
+            rollback: it.rollback,
+        });
         shown.pending_deletion = app.pending_deletion().map(Into::into);
         shown.pending_approval = app.pending_permissions().cloned().map(|it| PendingApproval {
             id: it.id,

@@ -4,20 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
+use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::inspect::Inspection;
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::errors::refusal;
 use super::query::Options;
 
 /// Oldest first.
-pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, show_secrets: bool) -> Result<Value, Report> {
+pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, show_secrets: bool) -> Result<Redacted, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
-    Ok(json!({"items": Value::from_iter(history.iter().map(|record| item(record, show_secrets)))}))
+    let secrets = if show_secrets { Secrets::shown() } else { Secrets::default() };
+    Ok(Redacted::list(history.iter().map(|record| Redacted::new(&item(record, show_secrets), &secrets))))
 }
 
 /// One revision, with what it changed. `known` are the secrets that only the reconciler has seen, such as lookups.
@@ -27,7 +29,7 @@ pub(super) async fn revision(
     options: &Options,
     inspection: &Inspection,
     known: &Secrets,
-) -> Result<Value, Report> {
+) -> Result<Redacted, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
     let record = history.iter().find(|it| Some(it.revision) == options.revision).ok_or_else(|| {
         Report::new("RevisionNotFound", "there is no record of this revision")
@@ -35,32 +37,39 @@ pub(super) async fn revision(
     })?;
     let mask = if options.show_secrets { RevisionMask::shown() } else { inspection.revision_mask(&history, known) };
     let previous = history.iter().rfind(|it| it.revision < record.revision);
-    let mut item = item(record, options.show_secrets);
-    item["comparedWith"] = json!(previous.map(|it| it.revision));
-    item["changes"] = changes(previous, record, &mask);
-    Ok(item)
+    let document = RevisionChanges {
+        revision: item(record, options.show_secrets),
+        compared_with: previous.map(|it| it.revision),
+        changes: changes(previous, record, &mask),
+    };
+    Ok(Redacted::new(&document, mask.secrets()))
 }
 
-fn item(record: &Record, show_secrets: bool) -> Value {
+fn item(record: &Record, show_secrets: bool) -> Revision {
     // The details of an error can quote anything, including secrets that no record has.
     let description = match record.description.split_once(": ").filter(|_| !show_secrets) {
         Some((summary, _)) => format!("{summary}: (details redacted)"),
         None => record.description.clone(),
     };
-    json!({
-        "revision": record.revision, "status": record.status.as_str(), "package": record.package.0,
-        "version": record.package.1, "updated": record.last_deployed.map(|it| format!("{it:.0}")),
-        "rollbackOf": record.rollback_of, "objects": record.objects.len(), "description": description,
-    })
+    Revision {
+        revision: record.revision,
+        status: record.status.as_str().to_owned(),
+        package: record.package.0.clone(),
+        version: record.package.1.clone(),
+        updated: record.last_deployed.map(|it| format!("{it:.0}")),
+        rollback_of: record.rollback_of,
+        objects: record.objects.len(),
+        description,
+    }
 }
 
-fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> Value {
+fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> Vec<ObjectChange> {
     let (before, after) = (previous.map(by_name).unwrap_or_default(), by_name(record));
     let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
     let changes = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).map(|name| {
         let (before, after) = mask.mask_objects(before.get(name).copied(), after.get(name).copied());
         let [kind, name, ..] = name;
-        json!({"object": mask.secrets().mask_text(&format!("{kind}/{name}")), "before": before, "after": after})
+        ObjectChange { object: format!("{kind}/{name}"), before, after }
     });
     changes.collect()
 }

@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::converge::Scheduler;
+use barbless_domain::converge::{ModuleView, Scheduler};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_domain::run::{RunRecord, Sum};
+use barbless_engine::documents::{self, ApprovalPlan, Queue, Redacted, Scheduling};
 use barbless_engine::reconciler::inspect::{ADDON_OPERATOR, Inspection};
 use barbless_engine::reconciler::{self, Handle};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::errors::not_found;
 use super::query::{ANSWER_BYTES, Query, Scope, View};
@@ -20,7 +22,10 @@ use super::runs;
 
 pub const NO_SUCH_HOOK: &str = "NoSuchHook";
 
-pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Value, Report> {
+/// A document of a response, with the run that it is about, if any.
+type Item = (Option<u64>, Redacted);
+
+pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Redacted, Report> {
     let mut ids = ids(replica, &query.scope)?;
     if let Some(index) = query.options.shard.filter(|_| query.scope == Scope::All) {
         let shard = replica.held_shards().into_iter().find(|it| it.index == index);
@@ -56,14 +61,12 @@ pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Value, Rep
         items.extend(more);
     }
     if of_runs {
-        items.sort_by_key(|item| item["run"].as_u64());
+        items.sort_by_key(|(run, _)| *run);
         runs::keep_tail(&mut items, query.options.tail);
     }
-    Ok(if run.is_some() && query.view == View::Runs {
-        items.pop().unwrap_or_default()
-    } else {
-        Value::from_iter([("items", items)])
-    })
+    let mut documents = items.into_iter().map(|(_, document)| document);
+    let single = if run.is_some() && query.view == View::Runs { documents.next_back() } else { None };
+    Ok(single.unwrap_or_else(|| Redacted::list(documents)))
 }
 
 /// What one application adds to an answer, masked.
@@ -71,11 +74,11 @@ async fn items_of(
     replica: &dyn Replica,
     id: &ApplicationId,
     query: &Query,
-    standings: &[Value],
-) -> Result<Vec<Value>, Report> {
+    standings: &[ModuleView],
+) -> Result<Vec<Item>, Report> {
     let Query { scope, view, options } = query;
     let plan = match handle(replica, id).filter(|_| *view == View::Approval) {
-        Some(handle) => Some(Box::pin(handle.plan_pending_approval()).await?),
+        Some(handle) => Some(documents::parse::<ApprovalPlan>(&Box::pin(handle.plan_pending_approval()).await?)?),
         None => None,
     };
     let mut inspection = handle(replica, id).and_then(|handle| handle.inspect());
@@ -98,53 +101,58 @@ async fn items_of(
     // Runs outlive their application for a while.
     let is_known = inspection.is_some() || !records.is_empty();
     let records = records.iter().filter(|record| runs::is_selected(record, options));
-    let items = match (view, &inspection) {
+    Ok(match (view, &inspection) {
         (View::Runs, _) if options.run.is_some() && is_known => {
             let details = |record: &Arc<RunRecord>| {
                 let recording = super::recording::read(replica, record).ok();
-                let mut document = runs::run_document(record, Some(recording.is_some()), options);
+                let mut document = runs::details(record, Some(recording.is_some()), options.show_secrets);
                 if let Some(recording) = recording {
                     super::run_input::add(&mut document, &recording, inspection.as_ref(), &secrets, options);
                 }
-                document
+                (Some(record.id), Redacted::new(&document, &secrets))
             };
             records.map(details).collect()
         }
-        (View::Runs, _) if is_known => records.map(|record| runs::run_document(record, None, options)).collect(),
-        (View::Logs, _) if is_known => {
-            records.flat_map(|record| runs::log_entries(record, options.show_secrets)).collect()
+        (View::Runs, _) if is_known => {
+            let summaries = records.map(|record| runs::summary(record, None, options.show_secrets));
+            summaries.map(|it| (Some(it.header.run), Redacted::new(&it, &secrets))).collect()
         }
-        (View::Queues, Some(it)) => it.queues(),
-        (View::Snapshots, Some(it)) => it.snapshots(options.hook.as_deref(), &secrets),
+        (View::Logs, _) if is_known => {
+            let entries = records.flat_map(|record| runs::log_entries(record, options.show_secrets));
+            entries.map(|it| (Some(it.run), Redacted::new(&it, &secrets))).collect()
+        }
+        (View::Queues, Some(it)) => redact(it.queues(), &secrets),
+        (View::Snapshots, Some(it)) => redact(it.snapshots(options.hook.as_deref(), &secrets), &secrets),
         (View::Scheduler, Some(it)) => {
             let mut item = it.scheduler();
-            for (key, value) in
-                standings.iter().filter(|it| it["name"] == id.name()).filter_map(Value::as_object).flatten()
-            {
-                item[key] = value.clone();
+            if let Some(standing) = standings.iter().find(|it| it.module.name == id.name()) {
+                add_standing(&mut item, standing);
             }
-            vec![item]
+            redact([item], &secrets)
         }
-        (View::Render, Some(it)) => it.manifests(&secrets),
+        (View::Render, Some(it)) => redact(it.manifests(&secrets), &secrets),
         (View::History, Some(it)) => {
-            vec![Box::pin(super::history::revision(&replica.services().cluster, id, options, it, &secrets)).await?]
+            let revision = super::history::revision(&replica.services().cluster, id, options, it, &secrets);
+            vec![(None, Box::pin(revision).await?)]
         }
-        (View::Approval, Some(_)) => Vec::from_iter(plan),
+        (View::Approval, Some(_)) => redact(plan, &secrets),
         (View::Dump, Some(it)) => {
             let mut item = it.dump(&secrets);
-            // For `barbless plan`.
             if id.is_global() && options.show_secrets {
                 let Platform { deckhouse_version, modules, values, .. } = replica.platform();
-                item["platform"] = json!({"version": deckhouse_version, "modules": modules, "values": values});
+                item.platform = Some(json!({"version": deckhouse_version, "modules": modules, "values": values}));
             }
-            vec![item]
+            redact([item], &secrets)
         }
         _ if scope.name().is_some() => {
             return Err(Report { message: "the operator does not manage it".to_owned(), ..not_found(scope) });
         }
         _ => Vec::new(),
-    };
-    Ok(items.into_iter().filter_map(|item| secrets.mask_documents(None, Some(&item)).1).collect())
+    })
+}
+
+fn redact(documents: impl IntoIterator<Item: Serialize>, secrets: &Secrets) -> Vec<Item> {
+    documents.into_iter().map(|it| (None, Redacted::new(&it, secrets))).collect()
 }
 
 pub(super) fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
@@ -178,7 +186,7 @@ fn confirm_hook(replica: &dyn Replica, ids: &[ApplicationId], hook: &str) -> Res
 }
 
 /// `main` and the parallel queues. Their errors can quote the secrets of any module.
-fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: bool) -> Vec<Value> {
+fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: bool) -> Vec<Item> {
     let queues = replica.modules().and_then(|modules| modules.scheduler(|it| it.queue_views(reconciler::now())));
     let mut queues = queues.unwrap_or_default();
     let mut errors: Vec<_> =
@@ -190,14 +198,27 @@ fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: boo
             }
         }
     }
-    queues
-        .iter()
-        .map(|it| json!({"system": ADDON_OPERATOR, "name": it.name, "length": it.length, "tasks": it.tasks}))
-        .collect()
+    let secrets = if show_secrets { Secrets::shown() } else { Secrets::default() };
+    redact(queues.into_iter().map(|it| Queue::new(ADDON_OPERATOR, it)), &secrets)
 }
 
 /// Where each module stands in the converge.
-fn standings(replica: &dyn Replica, query: &Query) -> Vec<Value> {
+fn standings(replica: &dyn Replica, query: &Query) -> Vec<ModuleView> {
     let modules = replica.modules().filter(|_| query.view == View::Scheduler && query.scope.has_modules());
-    modules.and_then(|it| it.scheduler(Scheduler::module_views)).iter().flatten().map(|view| json!(view)).collect()
+    modules.and_then(|it| it.scheduler(Scheduler::module_views)).unwrap_or_default()
+}
+
+/// The scheduler also knows the modules whose package is not loaded.
+fn add_standing(item: &mut Scheduling, standing: &ModuleView) {
+    let module = &standing.module;
+    item.version = Some(module.version.to_string());
+    item.requirements = json!(module.requirements);
+    standing.state.clone_into(&mut item.state);
+    item.weight = Some(module.weight);
+    item.critical = Some(module.critical);
+    item.available = Some(module.available);
+    item.in_bundle = Some(module.in_bundle);
+    item.has_crds = Some(module.has_crds);
+    item.reasons = Some(standing.reasons.clone());
+    item.waits_for = Some(standing.waits_for.clone());
 }

@@ -2,22 +2,23 @@
 
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::run::{RunRecord, Sum};
+use barbless_engine::documents::Redacted;
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use barbless_engine::run_store::{Archive, Recording};
-use serde_json::{Value, json};
 
 use super::query::ANSWER_BYTES;
 use super::replica::Replica;
 
 /// Blocks while it reads the data folder. Only a run of one of `ids` is found.
-pub(super) fn document(replica: &dyn Replica, ids: &[ApplicationId], run: Option<u64>) -> Result<Value, Report> {
+pub(super) fn document(replica: &dyn Replica, ids: &[ApplicationId], run: Option<u64>) -> Result<Redacted, Report> {
     let mut records = ids.iter().flat_map(|id| replica.services().runs.of(&id.to_string()));
     let record = records.find(|it| Some(it.id) == run).ok_or_else(|| Report::new("BadQuery", "run=ID is missing"))?;
     let mut recording = read(replica, &record)?;
     if Sum::of(&recording).bytes > ANSWER_BYTES {
         recording.drop_component();
     }
-    Ok(json!(recording))
+    Ok(Redacted::new(&recording, &Secrets::shown()))
 }
 
 /// Blocks while it reads the data folder.

@@ -1,13 +1,15 @@
 //! What the stored input adds to the document of a run: limits, requests, snapshots and earlier values. All is redacted.
 
+use std::collections::BTreeMap;
+
 use barbless_domain::external::{Collection, Exchange, Request, Response};
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use barbless_domain::values;
+use barbless_engine::documents::{HookRequest, Run, SnapshotProjection, Usage, ValueDiff};
 use barbless_engine::reconciler::inspect::Inspection;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::{Recording, shown};
-use serde_json::{Map, Value, json};
 
 use super::query::Options;
 
@@ -16,7 +18,7 @@ const SNAPSHOT_OBJECTS: usize = 100;
 
 /// `known` are the secrets of the application.
 pub(super) fn add(
-    document: &mut Value,
+    document: &mut Run,
     recording: &Recording,
     inspection: Option<&Inspection>,
     known: &Secrets,
@@ -30,30 +32,38 @@ pub(super) fn add(
             .union(known),
     };
     let limits = recording.limits.apply(GuestLimits::default());
-    document["limits"] = json!({
-        "cpuUs": limits.cpu_ms * 1000, "wallUs": limits.wall_ms * 1000,
-        "memoryBytes": limits.memory_bytes, "hostCalls": limits.host_calls,
+    document.limits = Some(Usage {
+        cpu_us: limits.cpu_ms * 1000,
+        wall_us: limits.wall_ms * 1000,
+        memory_bytes: limits.memory_bytes,
+        host_calls: limits.host_calls,
     });
-    document["requests"] = exchanges.iter().map(|it| request(it, &secrets)).collect();
+    document.requests = Some(exchanges.iter().map(|it| request(it, &secrets)).collect());
     // Only a loaded application knows which values its schemas and templates make secret.
     if let Some(inspection) = inspection {
-        document["valuesDiff"] = values_diff(record, &input, &secrets).unwrap_or_default();
-        document["snapshotObjects"] = snapshots(record, &input, inspection, &secrets).into();
+        document.values_diff = values_diff(record, &input, &secrets);
+        document.snapshot_objects = Some(snapshots(record, &input, inspection, &secrets));
     }
 }
 
-fn values_diff(record: &RunRecord, input: &RunInput, secrets: &Secrets) -> Option<Value> {
+fn values_diff(record: &RunRecord, input: &RunInput, secrets: &Secrets) -> Option<Vec<ValueDiff>> {
     let after = values::changed(&input.values, &record.values).ok()?;
     let (before, after) = secrets.mask_settings(Some(&input.values), Some(&after));
-    let sides = [("before", before?), ("after", after?)];
-    let changes = record.values.iter().map(|change| {
-        let sides = sides.iter().filter_map(|(side, values)| Some((*side, values.pointer(&change.pointer)?.clone())));
-        Value::from_iter(sides.chain([("pointer", change.pointer.as_str().into())]))
+    let (before, after) = (before?, after?);
+    let changes = record.values.iter().map(|change| ValueDiff {
+        pointer: change.pointer.clone(),
+        before: before.pointer(&change.pointer).cloned(),
+        after: after.pointer(&change.pointer).cloned(),
     });
     Some(changes.collect())
 }
 
-fn snapshots(record: &RunRecord, input: &RunInput, inspection: &Inspection, secrets: &Secrets) -> Map<String, Value> {
+fn snapshots(
+    record: &RunRecord,
+    input: &RunInput,
+    inspection: &Inspection,
+    secrets: &Secrets,
+) -> BTreeMap<String, Vec<SnapshotProjection>> {
     let bindings = input.snapshots.iter().filter_map(|(binding, state)| {
         let SnapshotState::Ready(snapshot) = state else { return None };
         let items = snapshot.items.iter().take(SNAPSHOT_OBJECTS).map(|item| {
@@ -61,7 +71,11 @@ fn snapshots(record: &RunRecord, input: &RunInput, inspection: &Inspection, secr
                 None | Some("Secret") => Some(secrets.mask_all(&item.projection)),
                 Some(_) => secrets.mask_objects(None, Some(&item.projection)).1,
             };
-            json!({"namespace": item.namespace, "name": item.name, "projection": projection})
+            SnapshotProjection {
+                namespace: item.namespace.clone(),
+                name: item.name.clone(),
+                projection: projection.unwrap_or_default(),
+            }
         });
         Some((binding.clone(), items.collect()))
     });
@@ -69,7 +83,7 @@ fn snapshots(record: &RunRecord, input: &RunInput, inspection: &Inspection, secr
 }
 
 /// Without headers, bodies, and the parts of a URL that usually hold credentials.
-fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Value {
+fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> HookRequest {
     let place = |it: &Collection| match it.namespace.as_str() {
         "" => String::new(),
         namespace => format!(" in {namespace}"),
@@ -99,17 +113,19 @@ fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Valu
             (summary, outcome) = (summary.replace(part, replacement), outcome.replace(part, replacement));
         }
     }
-    json!({
-        "type": if matches!(request, Request::Http(_)) { "http" } else { "cluster" },
-        "summary": secrets.mask_text(&summary), "outcome": secrets.mask_text(&outcome),
-        "denied": matches!(response, Response::Denied(_)),
-        "failed": matches!(response, Response::KindNotServed(_) | Response::Failed(_)),
-    })
+    HookRequest {
+        kind: if matches!(request, Request::Http(_)) { "http" } else { "cluster" }.to_owned(),
+        summary: secrets.mask_text(&summary),
+        outcome: secrets.mask_text(&outcome),
+        denied: matches!(response, Response::Denied(_)),
+        failed: matches!(response, Response::KindNotServed(_) | Response::Failed(_)),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use barbless_domain::external::HttpRequest;
+    use serde_json::json;
 
     use super::*;
 
@@ -120,7 +136,7 @@ mod tests {
         let response = Response::Denied(format!("{url} is not granted"));
         let http = HttpRequest { method: "POST".to_owned(), url, headers, body: b"hunter5".into(), timeout_ms: 0 };
         assert_eq!(
-            request(&Exchange { request: Request::Http(http), response }, &Secrets::default()),
+            json!(request(&Exchange { request: Request::Http(http), response }, &Secrets::default())),
             json!({
                 "type": "http", "summary": "POST https://example.org/v1?…",
                 "outcome": "https://example.org/v1?… is not granted", "denied": true, "failed": false,

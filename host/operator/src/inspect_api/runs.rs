@@ -1,12 +1,13 @@
 //! The JSON documents of `barbless runs` and `barbless logs`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::hook::{Change, Trigger};
+use barbless_domain::operation::OperationResult;
 use barbless_domain::run::{RunEnd, RunRecord};
+use barbless_engine::documents::{LogEntry, Operation, Run, RunHeader, RunSummary, convert};
 use barbless_engine::format::{moment, text_of};
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::shown;
-use serde_json::{Value, json};
 
 use super::query::Options;
 
@@ -30,100 +31,116 @@ pub fn is_selected(record: &RunRecord, options: &Options) -> bool {
 }
 
 /// Keeps the last so many.
-pub fn keep_tail(documents: &mut Vec<Value>, tail: Option<usize>) {
+pub fn keep_tail<T>(documents: &mut Vec<T>, tail: Option<usize>) {
     documents.drain(..tail.map_or(0, |tail| documents.len().saturating_sub(tail)));
 }
 
+fn header(record: &RunRecord, has_input: Option<bool>, secrets: &Secrets) -> RunHeader {
+    RunHeader {
+        run: record.id,
+        application: record.application.clone(),
+        hook: record.hook.clone(),
+        trigger: convert(&record.trigger),
+        binding: record.trigger.as_str().to_owned(),
+        attempt: record.attempt,
+        started: moment(record.started_unix_ms),
+        result: record.end.reason().to_owned(),
+        message: (!record.end.is_ok()).then(|| secrets.mask_text(&record.end.to_string())),
+        values_changes: record.values.len(),
+        log_lines: record.log.len(),
+        component: record.component.clone(),
+        input_digest: record.input_digest.clone(),
+        replayable: has_input,
+        usage: convert(&record.usage),
+    }
+}
+
 /// A record without its contents.
-fn summary(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) -> Value {
+pub fn summary(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) -> RunSummary {
+    let header = header(record, has_input, &shown::secrets_of(record, show_secrets));
+    RunSummary { header, operations: record.operations.len() }
+}
+
+/// A whole record.
+pub fn details(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) -> Run {
     let secrets = shown::secrets_of(record, show_secrets);
-    let mut document = json!({
-        "run": record.id,
-        "application": record.application,
-        "hook": record.hook,
-        "trigger": trigger_of(&record.trigger),
-        "binding": record.trigger.as_str(),
-        "attempt": record.attempt,
-        "started": moment(record.started_unix_ms),
-        "result": record.end.reason(),
-        "operations": record.operations.len(),
-        "valuesChanges": record.values.len(),
-        "logLines": record.log.len(),
-        "component": record.component,
-        "inputDigest": record.input_digest,
-        "replayable": has_input,
-        "usage": record.usage,
-    });
-    if !record.end.is_ok() {
-        document["message"] = json!(secrets.mask_text(&record.end.to_string()));
-    }
-    document
-}
-
-/// Why a run took place. What was known of objects that are gone is left out: it may be secret.
-fn trigger_of(trigger: &Trigger) -> Value {
-    match trigger {
-        Trigger::Events(changes) => {
-            let bare = changes.iter().map(|change| Change { last: None, ..change.clone() });
-            json!(Trigger::Events(bare.collect()))
-        }
-        trigger => json!(trigger),
+    let changes = record.values.iter().map(|change| shown::masked_changes(&secrets, None, Some(change)).1);
+    Run {
+        header: header(record, has_input, &secrets),
+        hint: record.end.hint().map(|hint| secrets.mask_text(&hint)),
+        error: secrets.mask_documents(None, shown::error(&record.end).as_ref()).1,
+        backtrace: match &record.end {
+            RunEnd::Trap { backtrace, .. } => Some(backtrace.iter().map(|frame| secrets.mask_text(frame)).collect()),
+            _ => None,
+        },
+        instance: convert(&record.input.instance),
+        snapshots: convert(&record.input.snapshots),
+        operations: operations(record, &secrets),
+        values: changes.map(|it| convert(&it)).collect(),
+        metrics: record.metrics.iter().map(|one| convert(&shown::measurement(one, &secrets))).collect(),
+        log: record.log.iter().map(|line| secrets.mask_text(&line.to_string())).collect(),
+        ..Run::default()
     }
 }
 
-/// A record: whole if it was asked for by its number, else its summary.
-pub fn run_document(record: &RunRecord, has_input: Option<bool>, options: &Options) -> Value {
-    let mut document = summary(record, has_input, options.show_secrets);
-    if options.run.is_none() {
-        return document;
-    }
-    let secrets = shown::secrets_of(record, options.show_secrets);
-    if let Some(hint) = record.end.hint() {
-        document["hint"] = json!(secrets.mask_text(&hint));
-    }
-    document["instance"] = json!(record.input.instance);
-    document["snapshots"] = json!(record.input.snapshots);
-    if let Some(error) = shown::error(&record.end) {
-        let (_, error) = secrets.mask_documents(None, Some(&error));
-        document["error"] = error.unwrap_or_default();
-    }
-    if let RunEnd::Trap { backtrace, .. } = &record.end {
-        document["backtrace"] = backtrace.iter().map(|frame| json!(secrets.mask_text(frame))).collect();
-    }
-    let operations = record.operations.iter().map(|(operation, result)| {
-        let summary = secrets.mask_text(&format!("{operation}: {result}"));
-        let of_secret = operation.target.gvk.kind == "Secret";
-        let (_, operation) = shown::masked_operations(&secrets, None, Some(&shown::operation(operation)));
-        let mut operation = operation.unwrap_or_default();
-        operation["summary"] = json!(summary);
-        if let Some(program) = operation.get_mut("program") {
-            *program = if of_secret { secrets.mask_all(program) } else { json!(secrets.mask_text(text_of(program))) };
+fn operations(record: &RunRecord, secrets: &Secrets) -> Vec<Operation> {
+    let denied = denied_operation(&record.end, record.operations.iter().map(|(_, result)| result));
+    let operations = record.operations.iter().enumerate().map(|(index, (operation, result))| {
+        let denial = denied.filter(|(at, _)| *at == index).map(|(_, why)| secrets.mask_text(why));
+        let result = if denial.is_some() { &OperationResult::Skipped } else { result };
+        let (word, failure) = match result {
+            OperationResult::Done => ("done", None),
+            OperationResult::Unchanged => ("unchanged", None),
+            OperationResult::Skipped => ("skipped", None),
+            OperationResult::Failed { reason, message } => ("failed", Some((reason, message))),
+        };
+        let request: Operation =
+            convert(&shown::masked_operations(secrets, None, Some(&shown::operation(operation))).1);
+        Operation {
+            summary: secrets.mask_text(&format!("{operation}: {result}")),
+            result: word.to_owned(),
+            reason: failure.map(|(reason, _)| secrets.mask_text(reason)),
+            message: failure.map(|(_, message)| secrets.mask_text(message)),
+            denial,
+            program: request.program.as_deref().map(|program| match operation.target.gvk.kind == "Secret" {
+                true => text_of(&secrets.mask_all(&program.into())).to_owned(),
+                false => secrets.mask_text(program),
+            }),
+            ..request
         }
-        if let (Value::Object(operation), Ok(Value::Object(result))) = (&mut operation, serde_json::to_value(result)) {
-            operation.extend(result.into_iter().map(|(key, value)| match value {
-                Value::String(text) => (key, Value::String(secrets.mask_text(&text))),
-                value => (key, value),
-            }));
-        }
-        operation
     });
-    document["operations"] = operations.collect();
-    let changes = record.values.iter().filter_map(|change| shown::masked_changes(&secrets, None, Some(change)).1);
-    document["values"] = changes.collect();
-    document["metrics"] = record.metrics.iter().map(|one| shown::measurement(one, &secrets)).collect();
-    document["log"] = record.log.iter().map(|line| json!(secrets.mask_text(&line.to_string()))).collect();
-    document
+    operations.collect()
+}
+
+/// The index of the operation for which a run was denied, and why.
+fn denied_operation<'a>(
+    end: &'a RunEnd,
+    results: impl Iterator<Item = &'a OperationResult>,
+) -> Option<(usize, &'a str)> {
+    let RunEnd::Denied { what } = end else { return None };
+    let marked = results.enumerate().find_map(|(index, result)| match result {
+        OperationResult::Failed { message, .. } => Some((index, message.as_str())),
+        _ => None,
+    });
+    // Records of 0.1.1 mark no operation.
+    marked.or_else(|| {
+        let (number, why) = what.split_once("': operation ")?.1.split_once(": ")?;
+        Some((number.parse::<usize>().ok()?.checked_sub(1)?, why))
+    })
 }
 
 /// The log lines of a run.
-pub fn log_entries(record: &RunRecord, show_secrets: bool) -> Vec<Value> {
+pub fn log_entries(record: &RunRecord, show_secrets: bool) -> Vec<LogEntry> {
     let secrets = shown::secrets_of(record, show_secrets);
-    let entry = |level: &str, message: &str, fields: Value, source: &str| {
-        json!({
-            "run": record.id, "application": record.application, "hook": record.hook,
-            "started": moment(record.started_unix_ms), "source": source, "level": level,
-            "message": secrets.mask_text(message), "fields": fields,
-        })
+    let entry = |level: &str, message: &str, fields: BTreeMap<String, String>, source: &str| LogEntry {
+        run: record.id,
+        application: record.application.clone(),
+        hook: record.hook.clone(),
+        started: moment(record.started_unix_ms),
+        source: source.to_owned(),
+        level: level.to_owned(),
+        message: secrets.mask_text(message),
+        fields,
     };
     let mut entries = Vec::new();
     for line in &record.log {
@@ -133,7 +150,24 @@ pub fn log_entries(record: &RunRecord, show_secrets: bool) -> Vec<Value> {
     if record.end.is_failure() {
         // What the hook could not log any more.
         let message = format!("[{}] {}", record.end.reason(), record.end);
-        entries.push(entry("error", &message, json!({}), "host"));
+        entries.push(entry("error", &message, BTreeMap::new(), "host"));
     }
     entries
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_denied_operation_is_found_in_new_and_old_records() {
+        let failed = OperationResult::Failed { reason: "Denied".to_owned(), message: "not granted".to_owned() };
+        let (marked, unmarked) = ([OperationResult::Skipped, failed], [const { OperationResult::Skipped }; 2]);
+        let denied = |what: &str| RunEnd::Denied { what: what.to_owned() };
+        assert_eq!(denied_operation(&denied(""), marked.iter()), Some((1, "not granted")));
+        let old = denied("hook 'a': operation 2: not granted");
+        assert_eq!(denied_operation(&old, unmarked.iter()), Some((1, "not granted")));
+        assert_eq!(denied_operation(&denied("an import"), unmarked.iter()), None);
+        assert_eq!(denied_operation(&RunEnd::OperationRefused { what: String::new() }, marked.iter()), None);
+    }
 }

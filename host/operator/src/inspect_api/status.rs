@@ -6,13 +6,15 @@ use barbless_cluster::{Cluster, LeaseHolder, MODULE, crd};
 use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::request::Requests;
-use barbless_engine::format::spelled;
+use barbless_engine::documents::{
+    ApplicationRow, ApplicationSummary, PendingDeletion, Redacted, Status, Tree, convert,
+};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use jiff::Timestamp;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::errors::{not_found, refusal};
 use super::query::{Query, Scope, View, bad_name};
@@ -64,7 +66,7 @@ pub fn identity(scope: &Scope, object: &Value) -> Result<ApplicationId, Report> 
 
 impl Reader<'_> {
     /// Nothing for a view that only the leader has.
-    pub async fn read(&self, query: &Query) -> Result<Option<Value>, Report> {
+    pub async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
         let Query { scope, view, options } = query;
         let secrets = |application: &Value, objects: &[Value]| match options.show_secrets {
             true => Secrets::shown(),
@@ -77,24 +79,24 @@ impl Reader<'_> {
                     Scope::One(_) | Scope::Module(_) => vec![application(self.cluster, scope).await?],
                     _ => self.cluster.list(&gvk(scope), scope.namespace(), labels).await.map_err(refusal)?,
                 };
-                let items = objects.iter().filter_map(|it| secrets(it, &[]).mask_documents(None, Some(&row(it))).1);
-                Ok(Some(json!({"items": items.collect::<Value>()})))
+                Ok(Some(Redacted::list(objects.iter().map(|it| Redacted::new(&row(it), &secrets(it, &[]))))))
             }
             View::Status => {
                 let application = application(self.cluster, scope).await?;
-                let mut document = status(&application);
-                document["operator"] = json!(self.operator(scope.namespace()).await);
-                Ok(secrets(&application, &[]).mask_documents(None, Some(&document)).1)
+                let operator = convert(&self.operator(scope.namespace()).await);
+                Ok(Some(Redacted::new(&Status { operator, ..status(&application) }, &secrets(&application, &[]))))
             }
             View::Tree | View::Why => {
                 let application = application(self.cluster, scope).await?;
                 let mut tree = Box::pin(tree::read(self.cluster, &identity(scope, &application)?)).await;
                 tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
-                let document = match view {
-                    View::Tree => json!({"application": row(&application), "objects": tree.roots, "notes": tree.notes}),
-                    _ => json!(Box::pin(why::explain(self, &status(&application), &tree)).await),
-                };
-                Ok(secrets(&application, &tree.rendered).mask_documents(None, Some(&document)).1)
+                let secrets = secrets(&application, &tree.rendered);
+                if *view == View::Why {
+                    let status = Box::new(status(&application));
+                    return Ok(Some(Redacted::new(&Box::pin(why::explain(self, &status, &tree)).await, &secrets)));
+                }
+                let objects = tree.roots.iter().map(tree::Node::document).collect();
+                Ok(Some(Redacted::new(&Tree { application: row(&application), objects, notes: tree.notes }, &secrets)))
             }
             View::History if options.revision.is_none() => {
                 let id = identity(scope, &application(self.cluster, scope).await?)?;
@@ -146,65 +148,75 @@ impl Reader<'_> {
     }
 }
 
-/// An Application in a list, or a Module, which has no namespace.
-fn row(application: &Value) -> Value {
+fn summary(application: &Value) -> ApplicationSummary {
     let (metadata, spec, status) = (&application["metadata"], &application["spec"], &application["status"]);
     let (package, version) = match metadata["namespace"].is_string() {
         true => (&spec["packageName"], &spec["packageVersion"]),
         false => (&metadata["name"], &spec["version"]),
     };
-    json!({
-        "namespace": metadata["namespace"], "name": metadata["name"],
-        "created": metadata["creationTimestamp"], "deleted": metadata["deletionTimestamp"],
-        "package": package, "repository": spec["packageRepositoryName"],
-        "version": version, "currentVersion": status["currentVersion"]["version"],
-        "maintenance": spec["maintenance"],
-        "state": status["summary"]["state"].as_str().unwrap_or("Unknown"), "message": status["summary"]["message"],
-        "ready": list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
-        "health": status["health"]["status"], "lastRun": list(&status["recentRuns"]).last(),
-        "pending": match status["pendingApproval"].is_object() {
-            true => Some("permissions"),
-            false => pending_approval(status).map(|_| "deletion"),
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    ApplicationSummary {
+        namespace: text(&metadata["namespace"]),
+        name: text_of(&metadata["name"]).to_owned(),
+        created: text_of(&metadata["creationTimestamp"]).to_owned(),
+        deleted: text(&metadata["deletionTimestamp"]),
+        package: text(package),
+        repository: text(&spec["packageRepositoryName"]),
+        version: text(version),
+        current_version: text(&status["currentVersion"]["version"]),
+        maintenance: text(&spec["maintenance"]),
+        state: status["summary"]["state"].as_str().unwrap_or("Unknown").to_owned(),
+        message: text(&status["summary"]["message"]),
+        ready: list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
+        last_run: convert(&list(&status["recentRuns"]).last()),
+        pending: match status["pendingApproval"].is_object() {
+            true => Some("permissions".to_owned()),
+            false => pending_deletion(status).map(|_| "deletion".to_owned()),
         },
+    }
+}
+
+fn row(application: &Value) -> ApplicationRow {
+    ApplicationRow { summary: summary(application), health: convert(&application["status"]["health"]["status"]) }
+}
+
+/// The document of an Application or Module, without `operator`.
+pub fn status(application: &Value) -> Status {
+    let (metadata, status) = (&application["metadata"], &application["status"]);
+    let requests = Requests::of(&convert(&metadata["annotations"]));
+    Status {
+        summary: summary(application),
+        tip: convert(&status["summary"]["tip"]),
+        skipped_hooks: requests.skip_hooks,
+        skip_delete_hooks: requests.skip_delete_hooks,
+        generation: convert(&metadata["generation"]),
+        finalizers: convert(&metadata["finalizers"]),
+        observed_generation: convert(&status["observedGeneration"]),
+        conditions: convert(&status["conditions"]),
+        health: convert(&status["health"]),
+        tracking: convert(&status["tracking"]),
+        urls: convert(&status["urls"]),
+        recent_runs: convert(&status["recentRuns"]),
+        deletion_step: convert(&status["deletionStep"]),
+        suspension_step: convert(&status["suspensionStep"]),
+        pending_approval: status["pendingApproval"].clone(),
+        pending_deletion: pending_deletion(status),
+        blocked_by: convert(&status["blockedBy"]),
+        update: convert(&status["update"]),
+        operator: Default::default(),
+    }
+}
+
+fn pending_deletion(status: &Value) -> Option<PendingDeletion> {
+    convert::<Option<PendingDeletion>>(&status["pendingDeletion"]).or_else(|| {
+        // An operator of 0.1.1 has the ID only in a message.
+        let condition = list(&status["conditions"]).iter().find(|it| it["reason"] == APPROVAL_REQUIRED)?;
+        Some(PendingDeletion { id: requested_id(text_of(&condition["message"]))?.to_owned(), objects: Vec::new() })
     })
 }
 
-/// An Application by itself. Settings are left to `dump`: the operator knows better which of them are secret.
-pub fn status(application: &Value) -> Value {
-    let mut document = row(application);
-    document["tip"] = application["status"]["summary"]["tip"].clone();
-    let annotations = serde_json::from_value(application["metadata"]["annotations"].clone()).unwrap_or_default();
-    let requests = Requests::of(&annotations);
-    document["skippedHooks"] = requests.skip_hooks.into();
-    document["skipDeleteHooks"] = requests.skip_delete_hooks.into();
-    for field in ["generation", "finalizers"] {
-        document[field] = application["metadata"][field].clone();
-    }
-    for field in [
-        "observedGeneration",
-        "conditions",
-        "health",
-        "tracking",
-        "urls",
-        "recentRuns",
-        "deletionStep",
-        "suspensionStep",
-        "pendingApproval",
-        "update",
-    ] {
-        document[field] = application["status"][field].clone();
-    }
-    document
-}
-
-/// The application or module of a document, as commands take it.
-pub fn subject(document: &Value) -> String {
-    spelled(document["namespace"].as_str(), text_of(&document["name"]))
-}
-
-/// The ID and the message of the request that a status shows.
-pub fn pending_approval(status: &Value) -> Option<(&str, &str)> {
-    let condition = list(&status["conditions"]).iter().find(|it| it["reason"] == APPROVAL_REQUIRED)?;
-    let message = text_of(&condition["message"]);
-    Some((requested_id(message)?, message))
+/// Describes a pending deletion for people.
+pub fn deletion_message(status: &Status, pending: &PendingDeletion) -> String {
+    let condition = status.conditions.iter().flatten().find(|it| it.reason == APPROVAL_REQUIRED);
+    condition.map_or_else(|| format!("it would delete {}", pending.objects.join(", ")), |it| it.message.clone())
 }

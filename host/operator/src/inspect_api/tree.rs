@@ -6,10 +6,10 @@ use barbless_cluster::{Cluster, Error, Record};
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
+use barbless_engine::documents::{ContainerProblem, TreeObject, convert};
 use barbless_engine::format::{list, text_of};
 use barbless_health::{Health, Verdict, assess, container_problem};
 use futures::StreamExt as _;
-use serde::Serialize;
 use serde_json::{Value, json};
 
 /// Kinds that lead from an object of a release to its containers.
@@ -39,29 +39,46 @@ pub struct Tree {
     pub(super) rendered: Vec<Value>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Node {
-    #[serde(flatten)]
     pub(super) object: ObjectRef,
     pub(super) uid: String,
-    created: Value,
+    created: Option<String>,
     /// Nothing for a kind without a check.
     pub(super) health: Option<Health>,
     /// Of a Pod: the one that is in trouble.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) container: Option<Container>,
+    /// A PVC for which no Pod has been scheduled and no volume is bound.
+    is_pending_claim: bool,
     pub(super) children: Vec<Self>,
 }
 
-#[derive(Debug, Serialize)]
+impl Node {
+    pub(super) fn document(&self) -> TreeObject {
+        let ObjectRef { gvk: Gvk { group, version, kind }, namespace, name } = self.object.clone();
+        let container = self.container.as_ref();
+        TreeObject {
+            group,
+            version,
+            kind,
+            namespace: Some(namespace).filter(|it| !it.is_empty()),
+            name,
+            uid: self.uid.clone(),
+            created: self.created.clone(),
+            health: convert(&self.health),
+            container: container.map(|it| ContainerProblem { name: it.name.clone(), problem: it.problem.clone() }),
+            children: self.children.iter().map(Self::document).collect(),
+        }
+    }
+}
+
+#[derive(Debug)]
 pub(super) struct Container {
     pub(super) name: String,
     pub(super) problem: String,
     /// It has run, so it may have said something.
-    #[serde(skip)]
     pub(super) has_log: bool,
     /// What failed is the instance before the current one.
-    #[serde(skip)]
     pub(super) previous: bool,
 }
 
@@ -119,9 +136,10 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     roots.extend(missing.into_iter().map(|object| Node {
         object,
         uid: String::new(),
-        created: Value::Null,
+        created: None,
         health: Some(Health::new(Verdict::Missing, absent)),
         container: None,
+        is_pending_claim: false,
         children: Vec::new(),
     }));
     Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
@@ -154,17 +172,24 @@ fn truncate<T>(inventory: &mut Vec<T>) -> Option<String> {
 }
 
 /// Takes the verdicts of custom checks from `status.health`: only the operator has their scripts. Those of built-in checks
-/// stay, since they are newer.
+/// stay, since they are newer. The exception is a pending PVC: whether it waits for its first consumer depends on its
+/// StorageClass, which the user may not be allowed to read.
 pub fn take_verdicts(roots: &mut [Node], reported: &Value) {
     let below = |part: &str| if part.is_empty() { String::new() } else { format!("{part}/") };
     for node in roots.iter_mut().filter(|node| !node.uid.is_empty()) {
         let ObjectRef { gvk, namespace, name } = &node.object;
         let key = format!("{}{}:{}{name}", below(&gvk.group), gvk.kind, below(namespace));
-        if let Some(resource) = list(&reported["resources"]).iter().find(|it| it["resource"] == key)
+        let resources = list(&reported["resources"]);
+        let resource = resources.iter().find(|it| it["resource"] == key);
+        // The list is truncated, worst first.
+        let at_worst = resource.or(resources.last()).unwrap_or(reported);
+        if let Some(resource) = resource
             && !matches!(text_of(&resource["check"]), "" | "built-in")
             && let Ok(verdict) = text_of(&resource["status"]).parse()
         {
             node.health = Some(Health::new(verdict, text_of(&resource["message"])));
+        } else if node.is_pending_claim && at_worst["status"] == Verdict::Healthy.as_str() {
+            node.health = Some(Health::new(Verdict::Healthy, "Waiting for first consumer"));
         }
     }
 }
@@ -199,9 +224,13 @@ fn node(live: &Value, owned: &BTreeMap<&str, Vec<&Value>>, seen: &mut BTreeSet<S
     Some(Node {
         object,
         uid: uid.to_owned(),
-        created: live["metadata"]["creationTimestamp"].clone(),
+        created: convert(&live["metadata"]["creationTimestamp"]),
         health: health(live),
         container: container(live),
+        is_pending_claim: live["kind"] == "PersistentVolumeClaim"
+            && live["status"]["phase"] == "Pending"
+            && live["metadata"]["deletionTimestamp"].is_null()
+            && live["metadata"]["annotations"]["volume.kubernetes.io/selected-node"].is_null(),
         children,
     })
 }

@@ -2,14 +2,14 @@
 //!
 //! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
+use barbless_cluster::crd::{Condition, RecentRun};
 use barbless_domain::grant::approval::AWAITING_APPROVAL;
-use barbless_domain::status::HELD_UP_BY;
-use barbless_engine::format::{list, text_of};
+use barbless_domain::pipeline::NOT_SYNCHRONISED;
+use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
+use barbless_engine::format::text_of;
 use barbless_health::Verdict;
-use serde::Serialize;
-use serde_json::Value;
 
-use super::status::{Operator, Reader};
+use super::status::{Operator, Reader, deletion_message};
 use super::tree::{Node, Tree};
 
 #[cfg(test)]
@@ -18,35 +18,8 @@ mod tests;
 /// Warning Events that are shown, the newest.
 const EVENTS: usize = 3;
 
-#[derive(Debug, Default, Serialize)]
-pub(super) struct Diagnosis {
-    application: String,
-    state: String,
-    message: String,
-    tip: String,
-    /// Independent causes, each a chain from an effect down to its origin.
-    causes: Vec<Vec<Link>>,
-    events: Vec<String>,
-    log: Vec<String>,
-    /// The most useful first.
-    next: Vec<Suggestion>,
-    notes: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct Link {
-    subject: String,
-    message: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Suggestion {
-    command: String,
-    purpose: &'static str,
-}
-
-fn link(subject: impl Into<String>, message: impl Into<String>) -> Link {
-    Link { subject: subject.into(), message: message.into() }
+fn link(subject: impl Into<String>, message: impl Into<String>) -> CauseLink {
+    CauseLink { subject: subject.into(), message: message.into() }
 }
 
 /// One word for a shell: suggestions are pasted, and packages choose the names in them.
@@ -55,9 +28,13 @@ pub fn quoted(word: &str) -> String {
     if is_plain && !word.is_empty() { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
-pub(super) async fn explain(reader: &Reader<'_>, status: &Value, tree: &Tree) -> Diagnosis {
-    let (mut diagnosis, origin) =
-        diagnose(status, &reader.operator(status["namespace"].as_str()).await, reader.operator_namespace, &tree.roots);
+pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -> Diagnosis {
+    let (mut diagnosis, origin) = diagnose(
+        status,
+        &reader.operator(status.summary.namespace.as_deref()).await,
+        reader.operator_namespace,
+        &tree.roots,
+    );
     diagnosis.notes.extend_from_slice(&tree.notes);
     for Suggestion { command, .. } in &mut diagnosis.next {
         if command.starts_with("barbless") && reader.operator_namespace != crate::shared::DEFAULT_NAMESPACE {
@@ -89,46 +66,69 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Value, tree: &Tree) ->
 
 /// The diagnosis, and the object at the end of its chain.
 fn diagnose<'a>(
-    status: &Value,
+    status: &Status,
     operator: &Operator,
     operator_namespace: &str,
     roots: &'a [Node],
 ) -> (Diagnosis, Option<&'a Node>) {
-    let field = |name: &str| text_of(&status[name]).to_owned();
-    let mut it = Diagnosis {
-        application: super::status::subject(status),
-        state: field("state"),
-        message: field("message"),
-        tip: field("tip"),
-        ..Diagnosis::default()
-    };
+    let application = status.summary.subject();
+    let mut it = Findings { application: application.clone(), ..Findings::default() };
     it.operator(status, operator, operator_namespace);
-    if let Some((_, other)) = field("message").rsplit_once(HELD_UP_BY).filter(|(_, it)| it.starts_with("module/")) {
-        it.suggest(format!("barbless why {}", quoted(other)), "the module that blocks it");
+    if let Some(module) = status.blocked_by.as_ref().and_then(|it| it.module.as_ref()) {
+        it.suggest(format!("barbless why {}", quoted(&format!("module/{module}"))), "the module that blocks it");
     }
-    if let Some((id, message)) = super::status::pending_approval(status) {
-        it.causes.push(vec![link("approval", message)]);
-        it.suggest(format!("barbless approve {} --id {id}", it.application), "delete these objects and their data");
+    if let Some(pending) = &status.pending_deletion {
+        it.causes.push(vec![link("approval", deletion_message(status, pending))]);
+        it.suggest(
+            format!("barbless approve {application} --id {}", quoted(&pending.id)),
+            "delete these objects and their data",
+        );
     }
     it.hook(status);
     let path = worst_path(roots);
     it.objects(&path);
     it.conditions(status);
-    match (it.state.as_str(), status["namespace"].is_null()) {
+    match (status.summary.state.as_str(), status.summary.namespace.is_none()) {
         _ if !it.next.is_empty() => {}
-        ("Ready", true) => it.suggest(
-            format!("barbless runs {} --failed", it.application),
-            "failures of webhooks, which no status shows",
-        ),
+        ("Ready", true) => {
+            it.suggest(format!("barbless runs {application} --failed"), "failures of webhooks, which no status shows");
+        }
         ("Ready", false) => {}
-        (_, false) => it.suggest(format!("barbless queue dump {}", it.application), "what the operator is doing"),
+        (_, false) => it.suggest(format!("barbless queue dump {application}"), "what the operator is doing"),
         ("Disabled", true) => it.suggest("barbless scheduler module/".to_owned(), "which modules are enabled"),
         (_, true) => {
-            it.suggest(format!("barbless scheduler {}", it.application), "the modules that it waits for");
+            it.suggest(format!("barbless scheduler {application}"), "the modules that it waits for");
             it.suggest("barbless queue dump module/".to_owned(), "what the operator is doing");
         }
     }
-    (it, path.last().copied())
+    let diagnosis = Diagnosis {
+        application,
+        state: status.summary.state.clone(),
+        message: status.summary.message.clone().unwrap_or_default(),
+        tip: status.tip.clone().unwrap_or_default(),
+        causes: it.causes,
+        next: it.next,
+        notes: it.notes,
+        ..Diagnosis::default()
+    };
+    (diagnosis, path.last().copied())
+}
+
+/// The newest failed run that is the last of its hook. A failure can also be ignored or skipped, so the status must say that
+/// a hook fails, or be that of a removal, whose conditions have no such reasons.
+fn failed_run(status: &Status) -> Option<&RecentRun> {
+    let of_hooks = |it: &Condition| it.reason.starts_with("Hook") || it.reason == "ReadinessProbeFailed";
+    let is_removal = matches!(status.summary.state.as_str(), "Deleting" | "Disabling" | "Suspended");
+    if !is_removal && !status.conditions.iter().flatten().any(of_hooks) {
+        return None;
+    }
+    let mut seen = std::collections::BTreeSet::new();
+    let mut last_runs = status.recent_runs.iter().flatten().rev().filter(|run| seen.insert(run.hook.as_str()));
+    last_runs.find(|run| is_failure(run) && !status.skipped_hooks.contains(&run.hook))
+}
+
+fn is_failure(run: &RecentRun) -> bool {
+    !matches!(run.result.as_str(), "Succeeded" | "HookCancelled")
 }
 
 /// From a root down to the object that explains most. What is healthy is not entered: a Job that has succeeded may have
@@ -147,14 +147,23 @@ fn worst_path(nodes: &[Node]) -> Vec<&Node> {
     paths.min_by_key(|(weight, _)| std::cmp::Reverse(*weight)).map(|(_, path)| path).unwrap_or_default()
 }
 
-impl Diagnosis {
-    fn suggest(&mut self, command: String, purpose: &'static str) {
-        self.next.push(Suggestion { command, purpose });
+/// The parts of a diagnosis that its checks add to.
+#[derive(Default)]
+struct Findings {
+    application: String,
+    causes: Vec<Vec<CauseLink>>,
+    next: Vec<Suggestion>,
+    notes: Vec<String>,
+}
+
+impl Findings {
+    fn suggest(&mut self, command: String, purpose: &str) {
+        self.next.push(Suggestion { command, purpose: purpose.to_owned() });
     }
 
-    fn operator(&mut self, status: &Value, operator: &Operator, namespace: &str) {
-        let is_behind = status["observedGeneration"].as_i64() < status["generation"].as_i64();
-        let behind = format!("has not reported on generation {} yet", status["generation"]);
+    fn operator(&mut self, status: &Status, operator: &Operator, namespace: &str) {
+        let is_behind = status.observed_generation < Some(status.generation);
+        let behind = format!("has not reported on generation {} yet", status.generation);
         let message = match operator {
             Operator::Down(why) => format!("is down, so the status may be out of date: {why}"),
             Operator::Unknown(why) if is_behind => format!("{behind}: {why}"),
@@ -168,29 +177,20 @@ impl Diagnosis {
         self.suggest(format!("kubectl get pods -n {}", quoted(namespace)), "whether the operator runs");
     }
 
-    /// The status has no field for the hook that is in the way, but every message about one names it in the same form.
-    fn hook(&mut self, status: &Value) {
-        let message = text_of(&status["message"]);
-        let Some((hook, rest)) = message.split_once("hook '").and_then(|(_, rest)| rest.split_once("': ")) else {
-            return;
-        };
-        // Of a package that is refused as a whole: no hook has run.
-        if hook.contains('\'') {
-            return;
-        }
-        let said = rest.rsplit(&format!("hook '{hook}': ")).next().unwrap_or(rest);
-        let (application, name) = (self.application.clone(), quoted(hook));
-        let mut chain = vec![link(format!("hook '{hook}'"), said)];
-        let last = list(&status["recentRuns"]).iter().rfind(|run| run["hook"] == hook);
-        if said.starts_with("binding '") {
+    fn hook(&mut self, status: &Status) {
+        let blocked = status.blocked_by.clone().unwrap_or_default();
+        let Some(hook) = blocked.hook.as_ref().or_else(|| failed_run(status).map(|run| &run.hook)) else { return };
+        let (application, name, subject) = (self.application.clone(), quoted(hook), format!("hook '{hook}'"));
+        // The subject is not repeated.
+        let message = status.summary.message.as_deref().unwrap_or_default();
+        let said = message.rsplit_once(&format!("{subject}: ")).map_or("", |(_, said)| said);
+        let mut chain = vec![link(subject, said)];
+        let last = status.recent_runs.iter().flatten().rfind(|run| run.hook == *hook);
+        if blocked.binding.is_some() {
             self.suggest(format!("barbless snapshots {application} --hook {name}"), "the state of its watches");
-        } else if let Some(run) = last.filter(|run| run["result"] != "Succeeded") {
-            let [result, binding, time] = ["result", "binding", "startTime"].map(|field| text_of(&run[field]));
-            chain.push(link(format!("run {}", run["id"]), format!("{result} ({binding}, {time})")));
-            self.suggest(
-                format!("barbless runs {application} --run {}", run["id"]),
-                "its log, operations and backtrace",
-            );
+        } else if let Some(RecentRun { id, result, binding, start_time, .. }) = last.filter(|run| is_failure(run)) {
+            chain.push(link(format!("run {id}"), format!("{result} ({binding}, {start_time})")));
+            self.suggest(format!("barbless runs {application} --run {id}"), "its log, operations and backtrace");
         } else {
             self.suggest(format!("barbless logs {application} --hook {name}"), "what the hook logged");
         }
@@ -232,16 +232,16 @@ impl Diagnosis {
         self.suggest(format!("kubectl describe {} {name}", kind.trim_end_matches('.')), "its spec and Events");
     }
 
-    fn conditions(&mut self, status: &Value) {
+    fn conditions(&mut self, status: &Status) {
         let application = self.application.clone();
-        let name = text_of(&status["name"]);
-        let edit = match status["namespace"].as_str() {
+        let name = &status.summary.name;
+        let edit = match &status.summary.namespace {
             Some(namespace) => format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"),
             None => format!("kubectl edit moduleconfigs.deckhouse.io {name}"),
         };
         let mut reasons = std::collections::BTreeSet::new();
-        for condition in list(&status["conditions"]) {
-            let [kind, reason, message] = ["type", "reason", "message"].map(|field| text_of(&condition[field]));
+        for condition in status.conditions.iter().flatten() {
+            let [kind, reason, message] = [&condition.kind, &condition.reason, &condition.message].map(String::as_str);
             let (command, purpose) = match (kind, reason) {
                 _ if !reasons.insert(reason) => continue,
                 ("HooksSkipped" | "RequestsAccepted", _) | (_, "NoResourceReconciliation" | "RolledBack") => {
@@ -263,6 +263,9 @@ impl Diagnosis {
                 _ if barbless_domain::status::is_denial(reason) => {
                     (format!("barbless queue dump {application} -o yaml"), "the full error")
                 }
+                (_, NOT_SYNCHRONISED) if self.causes.is_empty() => {
+                    (format!("barbless snapshots {application}"), "the state of its watches")
+                }
                 (_, "SettingsInvalid") => (edit.clone(), "fix spec.settings"),
                 (_, "ManifestsApplyFailed") if self.causes.is_empty() => {
                     (format!("barbless render {application}"), "the objects that are to be applied")
@@ -273,8 +276,8 @@ impl Diagnosis {
             self.causes.push(vec![link(format!("condition {kind}"), format!("{reason}: {message}"))]);
             self.suggest(command, purpose);
         }
-        let finalizers: Vec<&str> = list(&status["finalizers"]).iter().map(text_of).collect();
-        if status["deleted"].is_string() && !finalizers.contains(&barbless_cluster::FINALIZER) {
+        let finalizers: Vec<&str> = status.finalizers.iter().flatten().map(String::as_str).collect();
+        if status.summary.deleted.is_some() && !finalizers.contains(&barbless_cluster::FINALIZER) {
             self.causes.push(vec![link(
                 "finalizers",
                 format!("the operator is done; the deletion waits for {}", finalizers.join(", ")),

@@ -5,12 +5,14 @@ use std::io::IsTerminal as _;
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::identity::ApplicationId;
-use barbless_engine::format::{spelled, text_of};
+use barbless_engine::documents::{DeletionReview, PermissionReview};
+use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_operator::inspect_api::errors::refusal;
 use barbless_operator::inspect_api::query::Scope;
 use barbless_operator::inspect_api::status;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::print;
 use super::session::Session;
@@ -28,6 +30,14 @@ pub(crate) struct Pending {
     id: String,
 }
 
+/// What would be approved.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum Review {
+    Deletion(Box<DeletionReview>),
+    Permissions(Box<PermissionReview>),
+}
+
 impl Pending {
     /// Refuses a request other than `expected`.
     pub(crate) async fn read(session: &Session, scope: &Scope, expected: Option<&str>) -> Result<Self, Report> {
@@ -38,9 +48,9 @@ impl Pending {
             Report::new(code, message).at(name.clone()).hint(format!("see barbless why {name}"))
         };
         let permissions = serde_json::from_value(object["status"]["pendingApproval"].clone()).ok();
-        let id = match (&permissions, status::pending_approval(&object["status"])) {
+        let id = match (&permissions, status::status(&object).pending_deletion) {
             (Some(pending), _) => permissions::request(&application, &object, pending).id(),
-            (None, Some((id, _))) => id.to_owned(),
+            (None, Some(deletion)) => deletion.id,
             (None, None) => return Err(refuse("NothingToApprove", "nothing is waiting for approval".to_owned())),
         };
         if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
@@ -52,33 +62,37 @@ impl Pending {
         Ok(Self { application, object, permissions, id })
     }
 
-    /// What would be approved. For permissions, the operator makes a plan.
-    pub(crate) async fn review(&self, session: &Session) -> Result<Value, Report> {
+    /// For permissions, the operator makes a plan.
+    pub(crate) async fn review(&self, session: &Session) -> Result<Review, Report> {
         let Self { application, object, id, .. } = self;
         if let Some(pending) = &self.permissions {
             let request = permissions::request(application, object, pending);
-            return Box::pin(permissions::review(session, &request, &pending.version)).await;
+            let review = Box::pin(permissions::review(session, &request, &pending.version)).await?;
+            return Ok(Review::Permissions(Box::new(review)));
         }
-        let message = status::pending_approval(&object["status"]).map_or("", |(_, message)| message);
-        Ok(json!({
-            "namespace": object["metadata"]["namespace"], "name": application.name(), "id": id,
-            "request": message.split_once(": ").map_or(message, |(_, request)| request),
-            "annotations": {APPROVE_DELETION: id}, "approved": false,
-        }))
+        let status = status::status(object);
+        let deletion = status.pending_deletion.clone().unwrap_or_default();
+        let message = status::deletion_message(&status, &deletion);
+        Ok(Review::Deletion(Box::new(DeletionReview {
+            namespace: status.summary.namespace,
+            name: application.name().to_owned(),
+            id: id.clone(),
+            request: message.split_once(": ").map_or(message.as_str(), |(_, request)| request).to_owned(),
+            objects: deletion.objects,
+            annotations: [(APPROVE_DELETION.to_owned(), id.clone())].into(),
+            approved: false,
+        })))
     }
 
-    /// Approves it, and notes that in `document`.
-    pub(crate) async fn approve(&self, session: &Session, document: &mut Value) -> Result<(), Report> {
+    /// For permissions, returns the name of the ApplicationApproval.
+    pub(crate) async fn approve(&self, session: &Session) -> Result<Option<String>, Report> {
         if let Some(pending) = &self.permissions {
             let request = permissions::request(&self.application, &self.object, pending);
-            let approval = session.within(async { session.cluster.approve(&request).await.map_err(refusal) });
-            document["approval"] = approval.await?.into();
-        } else {
-            let annotate = session.cluster.annotate_application(&self.application, APPROVE_DELETION, Some(&self.id));
-            session.within(async { annotate.await.map_err(refusal) }).await?;
-            document["approved"] = true.into();
+            return session.within(async { session.cluster.approve(&request).await.map_err(refusal) }).await.map(Some);
         }
-        Ok(())
+        let annotate = session.cluster.annotate_application(&self.application, APPROVE_DELETION, Some(&self.id));
+        session.within(async { annotate.await.map_err(refusal) }).await?;
+        Ok(None)
     }
 }
 
@@ -87,10 +101,10 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
     let pending = Pending::read(&session, &scope, args.id.as_deref()).await?;
     let mut document = pending.review(&session).await?;
-    if pending.permissions.is_some() {
+    if let Review::Permissions(review) = &document {
         let is_text = matches!(args.output, Listing::Table | Listing::Wide);
         if is_text {
-            output::print(&permissions::text(&document))?;
+            output::print(&permissions::text(review))?;
         }
         if !(args.dry_run || args.yes || args.id.is_some() || (is_text && confirm()?)) {
             return Err(Report::new("ConfirmationRequired", "nothing was approved")
@@ -98,18 +112,28 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
         }
     }
     if !args.dry_run {
-        Box::pin(pending.approve(&session, &mut document)).await?;
+        let approval = Box::pin(pending.approve(&session)).await?;
+        match &mut document {
+            Review::Deletion(review) => review.approved = true,
+            Review::Permissions(review) => review.approval = approval,
+        }
     }
-    print(&document, args.output, true, |it, _| match (it["request"].as_str(), it["approval"].as_str()) {
-        (Some(request), _) => {
-            let outcome = if it["approved"] == true { "approved" } else { "waits" };
-            format!("{} {outcome}: {}\n", status::subject(it), printable(request, false))
+    match &document {
+        Review::Deletion(review) => print(review, args.output, true, |it: &DeletionReview, _| {
+            let outcome = if it.approved { "approved" } else { "waits" };
+            format!("{} {outcome}: {}\n", spelled(it.namespace.as_deref(), &it.name), printable(&it.request, false))
+        }),
+        Review::Permissions(review) => {
+            print(review, args.output, true, |it: &PermissionReview, _| match &it.approval {
+                Some(name) => format!("\napplicationapproval/{name} created\n"),
+                None => format!(
+                    "\nTo approve it: barbless approve {} --id {}\n",
+                    spelled(Some(&it.namespace), &it.name),
+                    it.id
+                ),
+            })
         }
-        (None, Some(name)) => format!("\napplicationapproval/{name} created\n"),
-        (None, None) => {
-            format!("\nTo approve it: barbless approve {} --id {}\n", status::subject(it), text_of(&it["id"]))
-        }
-    })
+    }
 }
 
 fn confirm() -> Result<bool, Report> {

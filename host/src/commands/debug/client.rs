@@ -9,11 +9,11 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response, StatusCode, header};
 use barbless_cluster::TrustStore;
 use barbless_domain::shard::Shard;
-use barbless_engine::format::{list, text_of};
+use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::errors::refusal;
 use barbless_operator::inspect_api::leader::NO_SUCH_HOOK;
-use barbless_operator::inspect_api::query::{ANSWER_BYTES, Options, Query, Scope, View, decode_error};
+use barbless_operator::inspect_api::query::{ANSWER_BYTES, Options, Query, Scope, decode_error};
 use barbless_operator::inspect_api::routing;
 use barbless_operator::inspect_api::runs::keep_tail;
 use barbless_operator::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
@@ -74,6 +74,14 @@ pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Repor
     merge(query, answers)
 }
 
+/// Runs and log lines are ordered by time, other documents by name. None has both.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+struct SortKey {
+    started: Option<String>,
+    namespace: Option<String>,
+    name: Option<String>,
+}
+
 /// One list of the answers of all shards.
 fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value, Report> {
     if answers.iter().any(Result::is_ok) {
@@ -81,13 +89,11 @@ fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value
     }
     let mut items = Vec::new();
     for answer in answers {
-        items.extend_from_slice(list(&answer?["items"]));
+        items.extend(documents::parse::<List<Value>>(&answer?)?.items);
     }
-    let keys: &[&str] =
-        if matches!(query.view, View::Runs | View::Logs) { &["started"] } else { &["namespace", "name"] };
-    items.sort_by_cached_key(|item| Vec::from_iter(keys.iter().map(|key| text_of(&item[key]).to_owned())));
+    items.sort_by_cached_key(|item| documents::parse::<SortKey>(item).unwrap_or_default());
     keep_tail(&mut items, query.options.tail);
-    Ok(json!({"items": items}))
+    Ok(json!(List { items }))
 }
 
 async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {

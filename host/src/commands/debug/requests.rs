@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_engine::documents::AnnotationChange;
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::errors::{not_found, refusal};
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
 use barbless_operator::inspect_api::{leader, status};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::Session;
 use crate::output;
@@ -28,12 +28,12 @@ pub(crate) struct Skip {
     pub(super) undo: bool,
 }
 
-pub(crate) async fn retry(session: &Session, scope: &Scope) -> Result<Value, Report> {
+pub(crate) async fn retry(session: &Session, scope: &Scope) -> Result<AnnotationChange, Report> {
     let now = jiff::Timestamp::now().to_string();
     annotate(session, scope, |_| BTreeMap::from([(RETRY, Some(now.clone()))])).await
 }
 
-pub(crate) async fn skip(session: &Session, scope: &Scope, skip: &Skip) -> Result<Value, Report> {
+pub(crate) async fn skip(session: &Session, scope: &Scope, skip: &Skip) -> Result<AnnotationChange, Report> {
     Box::pin(confirm_hooks(session, scope, skip)).await?;
     annotate(session, scope, |requests| skips(skip, requests)).await
 }
@@ -77,9 +77,13 @@ async fn annotate(
     session: &Session,
     scope: &Scope,
     change: impl Fn(Requests) -> Annotations + Sync,
-) -> Result<Value, Report> {
+) -> Result<AnnotationChange, Report> {
     let id = status::identity(scope, &session.within(status::application(&session.cluster, scope)).await?)?;
     let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
     let annotations = written.await?.ok_or_else(|| not_found(scope))?;
-    Ok(json!({"namespace": scope.namespace(), "name": id.name(), "annotations": annotations}))
+    Ok(AnnotationChange {
+        namespace: scope.namespace().map(str::to_owned),
+        name: id.name().to_owned(),
+        annotations: annotations.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+    })
 }

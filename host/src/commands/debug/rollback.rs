@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::history::NoSuchRevision;
-use barbless_domain::request::ROLLBACK_TO;
-use barbless_engine::format::{list, spelled, text_of};
+use barbless_domain::request::{ROLLBACK_TO, Requests};
+use barbless_engine::documents::{Revision, RollbackResult, Status, convert};
+use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report};
 use barbless_operator::inspect_api::errors::refusal;
+use barbless_operator::inspect_api::leader::NO_SUCH_HOOK;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
 use barbless_operator::inspect_api::status;
-use serde_json::{Value, json};
 
 use super::print;
 use super::session::Session;
@@ -22,35 +24,36 @@ pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
     let id = status::identity(&scope, &session.within(status::application(&session.cluster, &scope)).await?)?;
     let name = spelled(scope.namespace(), id.name());
-    let history = session.ask(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await;
+    let query = Query { scope: scope.clone(), view: View::History, options: Options::default() };
+    let history = session.items::<Revision>(&query).await;
     let revision = match (history, args.revision) {
         // A user who may not read the records can still name a revision. The operator checks it.
         (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
-        (history, wanted) => choose(list(&history?["items"]), wanted).map_err(|report| report.at(&name))?,
+        (history, wanted) => choose(&history?, wanted).map_err(|report| report.at(&name))?,
     };
     let value = revision.to_string();
     let annotate = session.cluster.annotate_application(&id, ROLLBACK_TO, Some(&value));
     session.within(async { annotate.await.map_err(refusal) }).await?;
     if args.wait {
-        let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &value))).await;
+        let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &id, &value))).await;
         let late = || Report::new("TimedOut", format!("the rollback goes on after {:?}", args.timeout));
         waited.map_err(|_| late().hint(format!("see barbless why {name}")))?.map_err(|report| report.at(&name))?;
     }
-    let document = json!({"namespace": scope.namespace(), "name": id.name(), "revision": revision, "done": args.wait});
-    print(&document, args.output, true, |it, _| {
-        let outcome = if it["done"] == true { "rolled back" } else { "rollback requested" };
-        format!("{}: {outcome} to revision {}\n", status::subject(it), it["revision"])
+    let namespace = scope.namespace().map(str::to_owned);
+    let document = RollbackResult { namespace, name: id.name().to_owned(), revision, done: args.wait };
+    print(&document, args.output, true, |it: &RollbackResult, _| {
+        let outcome = if it.done { "rolled back" } else { "rollback requested" };
+        format!("{}: {outcome} to revision {}\n", spelled(it.namespace.as_deref(), &it.name), it.revision)
     })
 }
 
 /// Unlike `helm rollback`, the default skips failed revisions.
-fn choose(history: &[Value], wanted: Option<u32>) -> Result<u32, Report> {
-    let number = |it: &Value| u32::try_from(it["revision"].as_u64()?).ok();
-    let kept = Vec::from_iter(history.iter().filter_map(number));
-    let is_good = |it: &&Value| matches!(text_of(&it["status"]), "deployed" | "superseded");
+fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
+    let kept = Vec::from_iter(history.iter().map(|it| it.revision));
+    let is_good = |it: &&Revision| matches!(it.status.as_str(), "deployed" | "superseded");
     let found = match wanted {
         Some(wanted) => kept.contains(&wanted).then_some(wanted),
-        None => history.iter().rev().skip(1).find(is_good).and_then(number),
+        None => history.iter().rev().skip(1).find(is_good).map(|it| it.revision),
     };
     found.ok_or_else(|| {
         let error = NoSuchRevision { wanted: wanted.unwrap_or_default(), kept };
@@ -61,7 +64,7 @@ fn choose(history: &[Value], wanted: Option<u32>) -> Result<u32, Report> {
 }
 
 /// The operator removes the annotation when it is done, and leaves one that it refuses.
-async fn wait(session: &Session, scope: &Scope, revision: &str) -> Result<(), Report> {
+async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &str) -> Result<(), Report> {
     loop {
         tokio::time::sleep(POLL).await;
         let object = status::application(&session.cluster, scope).await?;
@@ -72,11 +75,46 @@ async fn wait(session: &Session, scope: &Scope, revision: &str) -> Result<(), Re
             }
             Some(_) => {}
         }
-        let mut conditions = list(&object["status"]["conditions"]).iter();
-        let refused =
-            conditions.find(|it| it["type"] == "RequestsAccepted" && text_of(&it["message"]).contains(ROLLBACK_TO));
-        if let Some(refused) = refused {
-            return Err(Report::new(text_of(&refused["reason"]), text_of(&refused["message"])));
+        let is_only_request = match id.is_module() {
+            true => Requests::of(&convert(&object["metadata"]["annotations"])).refused.is_empty(),
+            false => {
+                session.cluster.application(id).await.map_err(refusal)?.is_some_and(|it| it.desired.refused.is_empty())
+            }
+        };
+        if let Some(report) = refused(&status::status(&object), is_only_request) {
+            return Err(report);
+        }
+    }
+}
+
+/// Why the rollback is refused. The reason of `RequestsAccepted` is that of the first refusal: malformed requests, then the
+/// rollback, then unknown hooks. `is_only_request` says that none is malformed.
+fn refused(status: &Status, is_only_request: bool) -> Option<Report> {
+    let condition = status.conditions.iter().flatten().find(|it| it.kind == "RequestsAccepted")?;
+    let first = Some(&condition.reason).filter(|reason| is_only_request && *reason != NO_SUCH_HOOK);
+    let reason = status.blocked_by.as_ref().and_then(|it| it.rollback.as_ref()).or(first)?;
+    Some(Report::new(reason, condition.message.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_refusal_of_another_request_is_not_that_of_the_rollback() {
+        for (reason, rollback, is_only_request, expected) in [
+            ("NoSuchRevision", None, true, Some("NoSuchRevision")),
+            (NO_SUCH_HOOK, None, true, None),
+            ("BadAnnotation", None, false, None),
+            ("BadAnnotation", Some("NoSuchRevision"), false, Some("NoSuchRevision")),
+        ] {
+            let condition =
+                json!({"type": "RequestsAccepted", "status": "False", "reason": reason, "message": ROLLBACK_TO});
+            let status =
+                status::status(&json!({"status": {"conditions": [condition], "blockedBy": {"rollback": rollback}}}));
+            assert_eq!(refused(&status, is_only_request).map(|it| it.code).as_deref(), expected);
         }
     }
 }

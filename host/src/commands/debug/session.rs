@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
+use barbless_engine::documents::{self, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::Report;
 use barbless_engine::run_store::Recording;
@@ -14,7 +15,8 @@ use barbless_operator::inspect_api::replica::Replica;
 use barbless_operator::inspect_api::status::Reader;
 use barbless_operator::inspect_api::{leader, why};
 use clap::{Args as _, FromArgMatches as _};
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::client;
 use super::dev_client::DevClient;
@@ -88,11 +90,14 @@ impl Session {
         }
     }
 
+    /// The response as it is on the wire.
     pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
         self.within(async {
             match (Box::pin(self.reader(&self.flags()).read(query)).await?, &self.local, DevClient::of(&self.config)) {
-                (Some(document), ..) => Ok(document),
-                (None, Some(replica), _) => Box::pin(leader::document(&**replica, query)).await,
+                (Some(document), ..) => Ok(document.into_json()),
+                (None, Some(replica), _) => {
+                    Box::pin(leader::document(&**replica, query)).await.map(Redacted::into_json)
+                }
                 (None, None, Some(dev)) => Box::pin(dev.ask(query)).await,
                 (None, None, None) => Box::pin(client::ask(self, query)).await,
             }
@@ -100,9 +105,14 @@ impl Session {
         .await
     }
 
+    /// The documents of a view that responds with a list.
+    pub(crate) async fn items<T: DeserializeOwned>(&self, query: &Query) -> Result<Vec<T>, Report> {
+        Ok(documents::parse::<List<T>>(&self.ask(query).await?)?.items)
+    }
+
     /// Whether there is a leader.
-    pub(crate) async fn operator(&self) -> Value {
-        json!(self.reader("").operator(None).await)
+    pub(crate) async fn operator(&self) -> OperatorStatus {
+        documents::convert(&self.reader("").operator(None).await)
     }
 
     /// Within `--request-timeout`.
@@ -131,7 +141,7 @@ impl Session {
     }
 
     /// The cluster, and the flags that commands need to reach it.
-    pub(crate) fn describe(&self) -> Value {
+    pub(crate) fn describe(&self, dev: bool) -> SessionInfo {
         let url = &self.config.cluster_url;
         let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
         let mut flags = self.flags();
@@ -144,10 +154,14 @@ impl Session {
         ] {
             flags.extend(value.map(|it| format!(" --operator-{name} {}", why::quoted(it))));
         }
-        json!({
-            "cluster": format!("{}{port}", url.host().unwrap_or_default()), "context": self.args.context,
-            "namespace": self.config.default_namespace, "flags": flags,
-        })
+        SessionInfo {
+            cluster: format!("{}{port}", url.host().unwrap_or_default()),
+            context: self.args.context.clone(),
+            namespace: self.config.default_namespace.clone(),
+            flags,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            dev,
+        }
     }
 
     /// What a suggested command needs to go to the same cluster as the same user.

@@ -1,12 +1,16 @@
 //! The documents for a terminal. Every text goes through [`cell`]: packages and workloads have a say in most of them.
 
-use barbless_engine::format::{list, text_of};
+use barbless_engine::documents::{
+    AnnotationChange, ApplicationRow, Diagnosis, Dump, List, Queue, RenderedObject, Revision, RevisionChanges,
+    Scheduling, Snapshot, Status, Task, Tree, TreeObject,
+};
+use barbless_engine::format::spelled;
 use barbless_engine::report::{Report, printable};
 use jiff::Timestamp;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{difference, output};
-use barbless_operator::inspect_api::status::subject;
 
 /// Characters of a cell, unless the table is wide.
 const CELL: usize = 100;
@@ -17,43 +21,31 @@ pub(super) struct Style {
     pub(super) headers: bool,
 }
 
-/// A heading, and the JSON pointer of its cells.
-type Column = (&'static str, &'static str);
+/// The cells of a row.
+macro_rules! cells {
+    ($($value:expr),* $(,)?) => { [$(cell(&$value)),*] };
+}
 
-const APPLICATION: [Column; 2] = [("NAMESPACE", "/parent/namespace"), ("NAME", "/parent/name")];
-const CONDITION: [Column; 4] =
-    [("CONDITION", "/type"), ("STATUS", "/status"), ("REASON", "/reason"), ("MESSAGE", "/message")];
-const TASK: [Column; 7] = [
-    ("TASK", "/name"),
-    ("DETAIL", "/detail"),
-    ("HOOK", "/hook"),
-    ("STATE", "/state"),
-    ("FAILURES", "/failures"),
-    ("RETRY(S)", "/retryInSeconds"),
-    ("ERROR", "/error/message"),
-];
-
-fn cell(value: &Value) -> String {
-    match value {
+fn cell<T: Serialize>(value: &T) -> String {
+    match json!(value) {
         Value::Null => String::new(),
-        Value::String(text) => printable(text, false),
-        Value::Array(items) if items.iter().all(Value::is_string) => Vec::from_iter(items.iter().map(cell)).join(", "),
+        Value::String(text) => printable(&text, false),
+        Value::Array(items) if items.iter().all(Value::is_string) => {
+            Vec::from_iter(items.iter().map(cell::<Value>)).join(", ")
+        }
         other => printable(&other.to_string(), false),
     }
 }
 
 /// `subject: message`, or the subject alone. Further lines are marked, so that none can pass for one of ours.
-fn said(subject: &Value, message: &Value, indent: usize) -> String {
-    let lines: Vec<String> = text_of(message).lines().map(|line| printable(line, false)).collect();
-    if lines.is_empty() {
-        cell(subject)
-    } else {
-        format!("{}: {}", cell(subject), lines.join(&format!("\n{:indent$}│ ", "")))
-    }
+fn said(subject: &str, message: &str, indent: usize) -> String {
+    let subject = printable(subject, false);
+    let lines: Vec<String> = message.lines().map(|line| printable(line, false)).collect();
+    if lines.is_empty() { subject } else { format!("{subject}: {}", lines.join(&format!("\n{:indent$}│ ", ""))) }
 }
 
-fn age(since: &Value) -> Option<String> {
-    Some(match Timestamp::now().duration_since(since.as_str()?.parse().ok()?).as_secs().max(0) {
+fn age(since: &str) -> Option<String> {
+    Some(match Timestamp::now().duration_since(since.parse().ok()?).as_secs().max(0) {
         seconds @ ..120 => format!("{seconds}s"),
         seconds @ 120..7_200 => format!("{}m", seconds / 60),
         seconds @ 7_200..172_800 => format!("{}h", seconds / 3_600),
@@ -61,260 +53,289 @@ fn age(since: &Value) -> Option<String> {
     })
 }
 
-/// Empty without rows.
-fn table(rows: &[Value], columns: &[Column], if_wide: &[Column], style: Style) -> String {
-    if rows.is_empty() {
+/// Empty without rows. Only a wide table has the last `wide_only` columns.
+fn table<const N: usize>(
+    headings: [&str; N],
+    wide_only: usize,
+    rows: impl IntoIterator<Item = [String; N]>,
+    style: Style,
+) -> String {
+    let mut rows = rows.into_iter().peekable();
+    if rows.peek().is_none() {
         return String::new();
     }
-    let columns = || columns.iter().chain(if_wide.iter().filter(|_| style.wide));
+    let columns = if style.wide { N } else { N - wide_only };
     let mut table = output::plain_table();
     if style.headers {
-        table.set_header(columns().map(|(heading, _)| heading));
+        table.set_header(headings.into_iter().take(columns));
     }
     for row in rows {
-        table.add_row(columns().map(|(heading, pointer)| {
-            let value = row.pointer(pointer).unwrap_or(&Value::Null);
-            let text = if *heading == "AGE" { age(value).unwrap_or_default() } else { cell(value) };
-            match text.chars().count() {
-                0 => "-".to_owned(),
-                length if length > CELL && !style.wide => text.chars().take(CELL).chain(['…']).collect(),
-                _ => text,
-            }
+        table.add_row(row.into_iter().take(columns).map(|text| match text.chars().count() {
+            0 => "-".to_owned(),
+            length if length > CELL && !style.wide => text.chars().take(CELL).chain(['…']).collect(),
+            _ => text,
         }));
     }
     // Only the padding goes: a tree is indented.
     table.lines().map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(&line).trim_end())).collect()
 }
 
-/// A row with the scalars of what it is part of.
-fn below(parent: &Value, row: &Value) -> Value {
-    let scalars = parent.as_object().into_iter().flatten().filter(|(_, it)| !it.is_array() && !it.is_object());
-    let mut row = row.as_object().cloned().unwrap_or_default();
-    row.insert("parent".to_owned(), scalars.map(|(key, value)| (key.clone(), value.clone())).collect());
-    row.into()
-}
-
-/// The entries of a list of each item.
-fn nested(document: &Value, field: &str) -> Vec<Value> {
-    list(&document["items"]).iter().flat_map(|item| list(&item[field]).iter().map(|row| below(item, row))).collect()
-}
-
 fn sections<const N: usize>(parts: [String; N]) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
-fn block(heading: &str, lines: &Value) -> String {
-    let entry = |text: &Value| Vec::from_iter(text_of(text).lines().map(|line| printable(line, false))).join("\n  │ ");
-    let lines: String = list(lines).iter().map(|text| format!("  {}\n", entry(text))).collect();
+fn block(heading: &str, entries: impl IntoIterator<Item: AsRef<str>>) -> String {
+    let entry = |text: &str| Vec::from_iter(text.lines().map(|line| printable(line, false))).join("\n  │ ");
+    let lines: String = entries.into_iter().map(|text| format!("  {}\n", entry(text.as_ref()))).collect();
     if lines.is_empty() { lines } else { format!("{heading}:\n{lines}") }
 }
 
-pub(super) fn applications(document: &Value, style: Style) -> String {
-    let columns = [
-        ("NAMESPACE", "/namespace"),
-        ("NAME", "/name"),
-        ("PACKAGE", "/package"),
-        ("VERSION", "/version"),
-        ("STATE", "/state"),
-        ("AGE", "/created"),
+pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String {
+    let rows = list.items.iter().map(|row| &row.summary).map(|it| {
+        cells![
+            it.namespace,
+            it.name,
+            it.package,
+            it.version,
+            it.state,
+            age(&it.created),
+            it.current_version,
+            it.repository,
+            it.maintenance,
+            it.message
+        ]
+    });
+    let headings = [
+        "NAMESPACE",
+        "NAME",
+        "PACKAGE",
+        "VERSION",
+        "STATE",
+        "AGE",
+        "INSTALLED",
+        "REPOSITORY",
+        "MAINTENANCE",
+        "MESSAGE",
     ];
-    let wide = [
-        ("INSTALLED", "/currentVersion"),
-        ("REPOSITORY", "/repository"),
-        ("MAINTENANCE", "/maintenance"),
-        ("MESSAGE", "/message"),
-    ];
-    table(list(&document["items"]), &columns, &wide, style)
+    table(headings, 4, rows, style)
 }
 
-pub(super) fn history(document: &Value, style: Style) -> String {
-    let columns = [
-        ("REVISION", "/revision"),
-        ("AGE", "/updated"),
-        ("STATUS", "/status"),
-        ("VERSION", "/version"),
-        ("ROLLBACK-OF", "/rollbackOf"),
-        ("DESCRIPTION", "/description"),
-    ];
-    table(list(&document["items"]), &columns, &[("OBJECTS", "/objects")], style)
+fn revisions<'a>(revisions: impl Iterator<Item = &'a Revision>, style: Style) -> String {
+    let rows = revisions.map(|it| {
+        let age = it.updated.as_deref().and_then(age);
+        cells![it.revision, age, it.status, it.version, it.rollback_of, it.description, it.objects]
+    });
+    table(["REVISION", "AGE", "STATUS", "VERSION", "ROLLBACK-OF", "DESCRIPTION", "OBJECTS"], 1, rows, style)
 }
 
-pub(super) fn revision(document: &Value, style: Style) -> String {
-    let (mut text, mut budget) = (history(document, style), difference::Budget::default());
-    for change in list(&document["items"][0]["changes"]) {
-        let [before, after] = ["before", "after"].map(|side| Some(&change[side]).filter(|it| !it.is_null()));
-        text += &format!("\n{}\n", printable(text_of(&change["object"]), false));
-        difference::difference(&mut text, &difference::of(before, after, &mut budget), false);
+pub(super) fn history(list: &List<Revision>, style: Style) -> String {
+    revisions(list.items.iter(), style)
+}
+
+pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
+    let (mut text, mut budget) =
+        (revisions(list.items.iter().map(|it| &it.revision), style), difference::Budget::default());
+    for change in list.items.iter().flat_map(|it| &it.changes) {
+        text += &format!("\n{}\n", cell(&change.object));
+        let lines = difference::of(change.before.as_ref(), change.after.as_ref(), &mut budget);
+        difference::difference(&mut text, &lines, false);
     }
     text
 }
 
-pub(super) fn status(it: &Value, style: Style) -> String {
-    let tracking = &it["tracking"];
-    let remaining = tracking["remaining"].as_u64().filter(|remaining| *remaining > 0);
+pub(super) fn status(it: &Status, style: Style) -> String {
+    let summary = &it.summary;
+    let progress = it.tracking.as_ref().filter(|it| it.remaining > 0);
+    let update = it.update.clone().unwrap_or_default();
     let facts = [
-        (if it["namespace"].is_null() { "module" } else { "application" }, printable(&subject(it), false)),
-        ("package", format!("{} {}", cell(&it["package"]), cell(&it["version"]))),
-        ("installed", cell(&it["currentVersion"])),
-        ("state", said(&it["state"], &it["message"], 14)),
-        ("health", said(&it["health"]["status"], &it["health"]["message"], 14)),
-        ("update", said(&it["update"]["reason"], &it["update"]["message"], 14)),
-        ("help", cell(&it["tip"])),
-        (
-            "generation",
-            format!("{}, observed {}", cell(&it["generation"]), it["observedGeneration"].as_i64().unwrap_or(0)),
-        ),
+        (if summary.namespace.is_none() { "module" } else { "application" }, cell(&summary.subject())),
+        ("package", format!("{} {}", cell(&summary.package), cell(&summary.version))),
+        ("installed", cell(&summary.current_version)),
+        ("state", said(&summary.state, summary.message.as_deref().unwrap_or_default(), 14)),
+        ("health", it.health.as_ref().map(|it| said(&it.status, &it.message, 14)).unwrap_or_default()),
+        ("update", said(&update.reason.unwrap_or_default(), &update.message.unwrap_or_default(), 14)),
+        ("help", cell(&it.tip)),
+        ("generation", format!("{}, observed {}", it.generation, it.observed_generation.unwrap_or(0))),
         (
             "progress",
-            remaining
-                .map(|left| format!("{} steps done, {left} left", cell(&tracking["completed"])))
-                .unwrap_or_default(),
+            progress.map(|it| format!("{} steps done, {} left", it.completed, it.remaining)).unwrap_or_default(),
         ),
-        ("maintenance", cell(&it["maintenance"])),
-        ("deletion", cell(&it["deletionStep"])),
-        ("suspension", cell(&it["suspensionStep"])),
-        ("operator", said(&it["operator"]["state"], &it["operator"]["message"], 14)),
+        ("maintenance", cell(&summary.maintenance)),
+        ("deletion", cell(&it.deletion_step)),
+        ("suspension", cell(&it.suspension_step)),
+        ("operator", said(&it.operator.state, &it.operator.message, 14)),
     ];
-    let facts = facts.into_iter().chain(list(&it["urls"]).iter().map(|url| ("url", cell(&url["url"]))));
+    let facts = facts.into_iter().chain(it.urls.iter().flatten().map(|it| ("url", cell(&it.url))));
+    let conditions = it.conditions.iter().flatten();
+    let conditions =
+        conditions.map(|it| cells![it.kind, it.status, it.reason, it.message, age(&it.last_transition_time)]);
     let runs =
-        [("RUN", "/id"), ("HOOK", "/hook"), ("TRIGGER", "/binding"), ("RESULT", "/result"), ("AGE", "/startTime")];
+        it.recent_runs.iter().flatten().map(|it| cells![it.id, it.hook, it.binding, it.result, age(&it.start_time)]);
     sections([
         facts.filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name:<14}{value}\n")).collect(),
-        table(list(&it["conditions"]), &CONDITION, &[("AGE", "/lastTransitionTime")], style),
-        table(list(&it["recentRuns"]), &runs, &[], style),
+        table(["CONDITION", "STATUS", "REASON", "MESSAGE", "AGE"], 1, conditions, style),
+        table(["RUN", "HOOK", "TRIGGER", "RESULT", "AGE"], 0, runs, style),
     ])
 }
 
-pub(super) fn why(it: &Value, _: Style) -> String {
-    let mut chains = format!("{} is {}\n", cell(&it["application"]), said(&it["state"], &it["message"], 0));
-    for (depth, link) in list(&it["causes"]).iter().flat_map(|chain| list(chain).iter().enumerate()) {
+pub(super) fn why(it: &Diagnosis, _: Style) -> String {
+    let mut chains = format!("{} is {}\n", cell(&it.application), said(&it.state, &it.message, 0));
+    for (depth, link) in it.causes.iter().flat_map(|chain| chain.iter().enumerate()) {
         chains.push_str(&format!(
             "{}└─ {}\n",
             "   ".repeat(depth),
-            said(&link["subject"], &link["message"], 3 * (depth + 1))
+            said(&link.subject, &link.message, 3 * (depth + 1))
         ));
     }
-    let next = list(&it["next"])
-        .iter()
-        .flat_map(|next| [json!(format!("# {}", text_of(&next["purpose"]))), next["command"].clone()]);
     sections([
         chains,
-        block("Events", &it["events"]),
-        block("Last lines of the container", &it["log"]),
-        block("Help", &text_of(&it["tip"]).lines().collect()),
-        block("Notes", &it["notes"]),
-        block("Next", &next.collect()),
+        block("Events", &it.events),
+        block("Last lines of the container", &it.log),
+        block("Help", it.tip.lines()),
+        block("Notes", &it.notes),
+        block("Next", it.next.iter().flat_map(|next| [format!("# {}", next.purpose), next.command.clone()])),
     ])
 }
 
-pub(super) fn tree(document: &Value, style: Style) -> String {
-    fn add(nodes: &[Value], indent: &str, rows: &mut Vec<Value>) {
+pub(super) fn tree(tree: &Tree, style: Style) -> String {
+    fn add(nodes: &[TreeObject], indent: &str, rows: &mut Vec<[String; 5]>) {
         for (index, node) in nodes.iter().enumerate() {
             let (branch, stem) = if index + 1 == nodes.len() { ("└─ ", "   ") } else { ("├─ ", "│  ") };
-            rows.push(json!({
-                "name": format!("{indent}{branch}{}/{}", text_of(&node["kind"]), text_of(&node["name"])),
-                "state": node["health"]["status"], "created": node["created"], "namespace": node["namespace"],
-                "message": node.pointer("/container/problem").or(node.pointer("/health/message")),
-            }));
-            add(list(&node["children"]), &format!("{indent}{stem}"), rows);
+            let (name, health) = (format!("{indent}{branch}{}/{}", node.kind, node.name), node.health.as_ref());
+            let message = node.container.as_ref().map(|it| &it.problem).or(health.map(|it| &it.message));
+            let age = node.created.as_deref().and_then(age);
+            rows.push(cells![name, health.map(|it| &it.status), age, message, node.namespace]);
+            add(&node.children, &format!("{indent}{stem}"), rows);
         }
     }
-    let mut root = document["application"].clone();
-    let kind = if root["namespace"].is_null() { "Module" } else { "Application" };
-    root["name"] = json!(format!("{kind}/{}", text_of(&root["name"])));
-    let mut rows = vec![root];
-    add(list(&document["objects"]), "", &mut rows);
-    let columns = [("OBJECT", "/name"), ("HEALTH", "/state"), ("AGE", "/created"), ("MESSAGE", "/message")];
-    sections([table(&rows, &columns, &[("NAMESPACE", "/namespace")], style), block("Notes", &document["notes"])])
+    let root = &tree.application.summary;
+    let name = format!("{}/{}", if root.namespace.is_none() { "Module" } else { "Application" }, root.name);
+    let mut rows = vec![cells![name, root.state, age(&root.created), root.message, root.namespace]];
+    add(&tree.objects, "", &mut rows);
+    sections([table(["OBJECT", "HEALTH", "AGE", "MESSAGE", "NAMESPACE"], 1, rows, style), block("Notes", &tree.notes)])
 }
 
-pub(super) fn queues(document: &Value, style: Style) -> String {
-    let shown =
-        |queue: &&Value| style.wide || queue["length"] != 0 || !text_of(&queue["name"]).starts_with("parallel_queue_");
-    let heads: Vec<Value> =
-        list(&document["items"]).iter().filter(shown).map(|queue| below(queue, &queue["tasks"][0])).collect();
-    let columns =
-        [&[("SYSTEM", "/parent/system"), ("QUEUE", "/parent/name"), ("LENGTH", "/parent/length")], &TASK[..]].concat();
-    table(&heads, &columns, &[], style)
+pub(super) fn queues(list: &List<Queue>, style: Style) -> String {
+    let shown = list.items.iter().filter(|it| style.wide || it.length != 0 || !it.name.starts_with("parallel_queue_"));
+    let rows = shown.map(|queue| {
+        let [task, detail, hook, state, failures, retry, error] =
+            queue.tasks.first().map(task_cells).unwrap_or_default();
+        let [system, name, length] = cells![queue.system, queue.name, queue.length];
+        [system, name, length, task, detail, hook, state, failures, retry, error]
+    });
+    let headings = ["SYSTEM", "QUEUE", "LENGTH", "TASK", "DETAIL", "HOOK", "STATE", "FAILURES", "RETRY(S)", "ERROR"];
+    table(headings, 0, rows, style)
 }
 
-pub(super) fn tasks(document: &Value, style: Style) -> String {
-    let columns = [&[("SYSTEM", "/parent/system"), ("QUEUE", "/parent/name")], &TASK[..]].concat();
-    table(&nested(document, "tasks"), &columns, &[("HELP", "/error/hint")], style)
+pub(super) fn tasks(list: &List<Queue>, style: Style) -> String {
+    let rows = list.items.iter().flat_map(|queue| queue.tasks.iter().map(move |it| (queue, it))).map(|(queue, it)| {
+        let [task, detail, hook, state, failures, retry, error] = task_cells(it);
+        let [system, name, help] = cells![queue.system, queue.name, it.error.as_ref().map(|it| &it.hint)];
+        [system, name, task, detail, hook, state, failures, retry, error, help]
+    });
+    let headings = ["SYSTEM", "QUEUE", "TASK", "DETAIL", "HOOK", "STATE", "FAILURES", "RETRY(S)", "ERROR", "HELP"];
+    table(headings, 1, rows, style)
 }
 
-pub(super) fn snapshots(document: &Value, style: Style) -> String {
-    let bindings = [
-        ("HOOK", "/hook"),
-        ("BINDING", "/binding"),
-        ("KIND", "/kind"),
-        ("OBJECTS", "/count"),
-        ("BYTES", "/bytes"),
-        ("PROBLEM", "/notSynchronised"),
-    ];
-    let objects =
-        [("HOOK", "/parent/hook"), ("BINDING", "/parent/binding"), ("OBJECT", "/name"), ("PROJECTION", "/projection")];
-    let rows = if style.wide { nested(document, "objects") } else { Vec::new() };
-    sections([table(list(&document["items"]), &bindings, &[], style), table(&rows, &objects, &[], style)])
+fn task_cells(it: &Task) -> [String; 7] {
+    cells![
+        it.name,
+        it.detail,
+        it.hook,
+        it.state,
+        it.failures,
+        it.retry_in_seconds,
+        it.error.as_ref().map(|it| &it.message)
+    ]
 }
 
-pub(super) fn scheduler(document: &Value, style: Style) -> String {
-    let columns = [
-        ("NAMESPACE", "/namespace"),
-        ("NAME", "/name"),
-        ("PACKAGE", "/package"),
-        ("VERSION", "/version"),
-        ("STATE", "/state"),
-    ];
-    let of_modules = [
-        ("MODULE", "/name"),
-        ("WEIGHT", "/weight"),
-        ("CRITICAL", "/critical"),
-        ("STATE", "/state"),
-        ("WAITS-FOR", "/waitsFor"),
-        ("REASONS", "/reasons"),
-    ];
-    let columns = if document["items"][0]["namespace"].is_null() { &of_modules[..] } else { &columns };
-    let unmet = [&APPLICATION[..], &[("UNMET", "/subject"), ("REQUIRED", "/required"), ("ACTUAL", "/actual")]].concat();
-    let schedules = [&APPLICATION[..], &[("HOOK", "/hook"), ("SCHEDULE", "/crontab"), ("NEXT", "/next")]].concat();
+pub(super) fn snapshots(list: &List<Snapshot>, style: Style) -> String {
+    let bindings =
+        list.items.iter().map(|it| cells![it.hook, it.binding, it.kind, it.count, it.bytes, it.not_synchronised]);
+    let objects = list.items.iter().filter(|_| style.wide).flat_map(|snapshot| {
+        snapshot.objects.iter().flatten().map(|it| cells![snapshot.hook, snapshot.binding, it.name, it.projection])
+    });
     sections([
-        table(
-            list(&document["items"]),
-            columns,
-            &[("LAST-CAUSE", "/lastCause"), ("DRIFT-CHECK", "/nextDriftCheck")],
-            style,
-        ),
-        table(&nested(document, "unmet"), &unmet, &[("REASON", "/reason")], style),
-        table(&nested(document, "schedules"), &schedules, &[("BINDING", "/name")], style),
+        table(["HOOK", "BINDING", "KIND", "OBJECTS", "BYTES", "PROBLEM"], 0, bindings, style),
+        table(["HOOK", "BINDING", "OBJECT", "PROJECTION"], 0, objects, style),
     ])
 }
 
-pub(super) fn dump(document: &Value, style: Style) -> String {
-    table(&nested(document, "internalConditions"), &[&APPLICATION[..], &CONDITION].concat(), &[], style)
+pub(super) fn scheduler(list: &List<Scheduling>, style: Style) -> String {
+    let items = list.items.iter();
+    let states = if list.items.first().is_some_and(|it| it.namespace.is_none()) {
+        let rows = items.clone().map(|it| {
+            cells![
+                it.name,
+                it.weight,
+                it.critical,
+                it.state,
+                it.waits_for,
+                it.reasons,
+                it.last_cause,
+                it.next_drift_check
+            ]
+        });
+        table(
+            ["MODULE", "WEIGHT", "CRITICAL", "STATE", "WAITS-FOR", "REASONS", "LAST-CAUSE", "DRIFT-CHECK"],
+            2,
+            rows,
+            style,
+        )
+    } else {
+        let rows = items.clone().map(|it| {
+            cells![it.namespace, it.name, it.package, it.version, it.state, it.last_cause, it.next_drift_check]
+        });
+        table(["NAMESPACE", "NAME", "PACKAGE", "VERSION", "STATE", "LAST-CAUSE", "DRIFT-CHECK"], 2, rows, style)
+    };
+    let unmet = items.clone().flat_map(|item| {
+        item.unmet.iter().map(|it| cells![item.namespace, item.name, it.subject, it.required, it.actual, it.reason])
+    });
+    let schedules = items.flat_map(|item| {
+        item.schedules.iter().map(|it| cells![item.namespace, item.name, it.hook, it.crontab, it.next, it.name])
+    });
+    sections([
+        states,
+        table(["NAMESPACE", "NAME", "UNMET", "REQUIRED", "ACTUAL", "REASON"], 1, unmet, style),
+        table(["NAMESPACE", "NAME", "HOOK", "SCHEDULE", "NEXT", "BINDING"], 1, schedules, style),
+    ])
 }
 
-pub(super) fn objects(document: &Value, style: Style) -> String {
-    let columns = [("KIND", "/object/kind"), ("NAME", "/object/metadata/name"), ("SOURCE", "/source")];
-    table(list(&document["items"]), &columns, &[("APIVERSION", "/object/apiVersion")], style)
+pub(super) fn dump(list: &List<Dump>, style: Style) -> String {
+    let rows = list.items.iter().flat_map(|dump| {
+        dump.internal_conditions
+            .iter()
+            .map(|it| cells![dump.namespace, dump.name, it.kind, it.status, it.reason, it.message])
+    });
+    table(["NAMESPACE", "NAME", "CONDITION", "STATUS", "REASON", "MESSAGE"], 0, rows, style)
+}
+
+pub(super) fn objects(list: &List<RenderedObject>, style: Style) -> String {
+    let rows = list.items.iter().map(|RenderedObject { source, object }| {
+        cells![object["kind"], object["metadata"]["name"], source, object["apiVersion"]]
+    });
+    table(["KIND", "NAME", "SOURCE", "APIVERSION"], 1, rows, style)
 }
 
 /// A YAML stream, as `helm template` prints one.
-pub(super) fn manifests(document: &Value) -> Result<String, Report> {
-    let one =
-        |item: &Value| Ok(format!("---\n# Source: {}\n{}", cell(&item["source"]), output::yaml(&item["object"])?));
-    list(&document["items"]).iter().map(one).collect()
+pub(super) fn manifests(list: &List<RenderedObject>) -> Result<String, Report> {
+    let one = |it: &RenderedObject| Ok(format!("---\n# Source: {}\n{}", cell(&it.source), output::yaml(&it.object)?));
+    list.items.iter().map(one).collect()
 }
 
-pub(super) fn annotated(it: &Value, _: Style) -> String {
-    let line = |(name, value): (&String, &Value)| {
-        let change = if value.is_null() { format!("removed {name}") } else { format!("set {name}={}", cell(value)) };
-        format!("{}: {change}\n", subject(it))
-    };
-    it["annotations"].as_object().into_iter().flatten().map(line).collect()
+pub(super) fn annotated(it: &AnnotationChange, _: Style) -> String {
+    let subject = spelled(it.namespace.as_deref(), &it.name);
+    let lines = it.annotations.iter().map(|(name, value)| match value {
+        Some(value) => format!("{subject}: set {name}={}\n", cell(value)),
+        None => format!("{subject}: removed {name}\n"),
+    });
+    lines.collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use barbless_engine::documents::convert;
+
     use super::*;
 
     #[test]
@@ -325,12 +346,15 @@ mod tests {
             "next": [{"purpose": "its Events", "command": "kubectl describe pod b"}],
         });
         let expected = "a/b is Degraded: down\n└─ Database/root\n   └─ Pod/b: Degraded\n\nNext:\n  # its Events\n  kubectl describe pod b\n";
-        assert_eq!(why(&document, Style { wide: false, headers: true }), expected);
+        assert_eq!(why(&convert(&document), Style { wide: false, headers: true }), expected);
     }
 
     #[test]
     fn why_breaks_lines_and_marks_them() {
         let document = json!({"application": "a/b", "state": "Failed", "message": "x\nNext:\u{1b}"});
-        assert_eq!(why(&document, Style { wide: false, headers: true }), "a/b is Failed: x\n│ Next:\\u{1b}\n");
+        assert_eq!(
+            why(&convert(&document), Style { wide: false, headers: true }),
+            "a/b is Failed: x\n│ Next:\\u{1b}\n"
+        );
     }
 }

@@ -9,14 +9,15 @@ use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, encode_error};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::commands::debug::approve::Pending;
+use crate::commands::debug::approve::{Pending, Review};
 use crate::commands::debug::{Session, requests};
 use crate::commands::replay::Repeated;
 
@@ -57,7 +58,7 @@ pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken)
     let review = async |api, extract::Query(query)| answer(api, async move |api| api.review(&query).await).await;
     Router::new()
         .route("/api/v1/{*path}", get(inspect))
-        .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.describe())))
+        .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.session.describe(api.is_dev))))
         .route("/api/ui/modules", get(async |api| answer(api, Api::modules).await))
         .route("/api/ui/operator", get(async |api| answer(api, async |api| Ok(api.session.operator().await)).await))
         .route("/api/ui/review", get(review))
@@ -69,9 +70,9 @@ pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken)
 }
 
 /// Works on a thread of its own, because redaction and reading stored runs block.
-async fn answer(
+async fn answer<T: Serialize + Send + 'static>(
     State(api): State<Arc<Api>>,
-    work: impl AsyncFnOnce(&Api) -> Result<Value, Report> + Send + 'static,
+    work: impl AsyncFnOnce(&Api) -> Result<T, Report> + Send + 'static,
 ) -> Response {
     let runtime = tokio::runtime::Handle::current();
     let done =
@@ -84,13 +85,6 @@ async fn answer(
 }
 
 impl Api {
-    fn describe(&self) -> Value {
-        let mut document = self.session.describe();
-        document["version"] = env!("CARGO_PKG_VERSION").into();
-        document["dev"] = self.is_dev.into();
-        document
-    }
-
     async fn inspect(&self, uri: &Uri) -> Result<Value, Report> {
         let query = Query::parse(uri)?;
         // Commands reach `barbless dev` here, and its cluster hides nothing from any client.
@@ -106,12 +100,12 @@ impl Api {
         let query = Query { scope: Scope::Modules, view: View::Applications, options: Options::default() };
         match self.session.ask(&query).await {
             // The CRD is not installed.
-            Err(report) if report.exit == Exit::NotFound => Ok(json!({"items": []})),
+            Err(report) if report.exit == Exit::NotFound => Ok(json!(List::<ApplicationRow> { items: Vec::new() })),
             result => result,
         }
     }
 
-    async fn review(&self, query: &BTreeMap<String, String>) -> Result<Value, Report> {
+    async fn review(&self, query: &BTreeMap<String, String>) -> Result<Review, Report> {
         let scope = self.session.one(query.get("application").map_or("", String::as_str), None)?;
         Pending::read(&self.session, &scope, None).await?.review(&self.session).await
     }
@@ -121,12 +115,13 @@ impl Api {
             serde_json::from_slice(body).map_err(|error| Report::of("BadQuery", &error))?;
         let (session, scope) = (&self.session, self.session.one(&application, None)?);
         match action {
-            Action::Retry => requests::retry(session, &scope).await,
-            Action::Skip(skip) => requests::skip(session, &scope, &skip).await,
+            Action::Retry => Ok(json!(requests::retry(session, &scope).await?)),
+            Action::Skip(skip) => Ok(json!(requests::skip(session, &scope, &skip).await?)),
             Action::Approve { id } => {
-                let mut document = json!({"id": id});
-                Pending::read(session, &scope, Some(&id)).await?.approve(session, &mut document).await?;
-                Ok(document)
+                Ok(match Pending::read(session, &scope, Some(&id)).await?.approve(session).await? {
+                    Some(approval) => json!({"id": id, "approval": approval}),
+                    None => json!({"id": id, "approved": true}),
+                })
             }
             Action::Replay { run } => self.repeat(scope, run).await?.comparison(),
             Action::TestCase { run } => {

@@ -1,231 +1,663 @@
-// The parts of the server's JSON documents that the screens read.
-
-import type { Subject } from "./subject";
+// Generated from host/engine/src/documents. To update:
+// BARBLESS_UPDATE_DOCS=1 cargo test --workspace --test it typescript::
 
 export interface List<T> {
   items: T[];
 }
 
-export interface Session {
-  cluster: string;
-  context: string | null;
-  namespace: string;
-  flags: string;
-  version: string;
-  dev: boolean;
+/** The result of `retry` and `skip`. */
+export interface AnnotationChange {
+  /** Null for one that was removed. */
+  annotations: Record<string, string | null>;
+  name: string;
+  namespace: string | null;
 }
 
-export interface Row extends Subject {
+/** `status.health` of the object. */
+export interface ApplicationHealth {
+  message: string;
+  status: string;
+}
+
+/** An Application or Module in a list. */
+export interface ApplicationRow {
   created: string;
-  package: string | null;
-  repository: string | null;
-  version: string | null;
   currentVersion: string | null;
-  maintenance: string | null;
-  state: string;
-  message: string | null;
+  deleted: string | null;
   health: string | null;
-  lastRun: { id: number; hook: string; result: string; startTime: string } | null;
+  lastRun: RecentRun | null;
+  maintenance: string | null;
+  message: string | null;
+  name: string;
+  /** Null for a module. */
+  namespace: string | null;
+  package: string | null;
+  /** What waits for approval: `permissions` or `deletion`. */
   pending: string | null;
+  ready: boolean;
+  repository: string | null;
+  state: string;
+  version: string | null;
+}
+
+/** What a version would change if its permissions were approved. */
+export interface ApprovalPlan {
+  id: string;
+  objects: PlannedObject[];
+  operations: PlannedOperation[];
+  /** Why the plan is incomplete. */
+  problem: string | null;
+}
+
+export interface ApprovalSpec {
+  namespaces: string[];
+  packageName: string;
+  packageRepositoryName: string;
+  permissions: unknown[];
+}
+
+/** `status.blockedBy` of the object. */
+export interface BlockedBy {
+  binding?: string;
+  hook?: string;
+  module?: string;
+  rollback?: string;
+}
+
+export interface CauseLink {
+  message: string;
+  subject: string;
+}
+
+/** One condition, as `metav1.Condition`. */
+export interface Condition {
+  /** When the status last changed, RFC 3339. */
+  lastTransitionTime: string;
+  /** Human-readable details. */
+  message: string;
+  /** The generation that this condition describes. */
+  observedGeneration?: number;
+  /** Stable reason code in CamelCase. */
+  reason: string;
+  /** True, False or Unknown. */
+  status: string;
+  /** Type of the condition. */
+  type: string;
+}
+
+export interface ContainerProblem {
+  name: string;
+  problem: string;
+}
+
+/** A deletion, for `approve`. */
+export interface DeletionReview {
+  /** The annotations that approve it. */
+  annotations: Record<string, string>;
+  approved: boolean;
+  id: string;
+  name: string;
+  namespace: string | null;
+  objects: string[];
+  request: string;
+}
+
+/** The spec and the requests as the reconciler has read them. */
+export interface DesiredState {
+  settings: unknown;
+}
+
+/** The view `why`. */
+export interface Diagnosis {
+  application: string;
+  /** Independent causes, each a chain from an effect down to its origin. */
+  causes: CauseLink[][];
+  events: string[];
+  log: string[];
+  message: string;
+  /** The most useful first. */
+  next: Suggestion[];
+  notes: string[];
+  state: string;
+  tip: string;
+}
+
+/** All state of a reconciler except snapshots, manifests and runs. */
+export interface Dump {
+  desired: DesiredState | null;
+  internalConditions: InternalCondition[];
+  name: string;
+  namespace: string | null;
+  package: PackageState | null;
+  /** The `platform` section for `barbless plan`. Only `module/global` has it, with `showSecrets`. */
+  platform?: unknown;
+  queues: Queue[];
+  settings: unknown;
+  status: unknown;
+  /** Oldest first. */
+  steps: Step[];
+  valueOrigins: ValueOrigin[];
+  values: unknown;
 }
 
 export interface Health {
-  status: string;
   message: string;
+  status: string;
 }
 
-export interface Condition {
+/** A read of the cluster or an HTTP request. */
+export interface HookRequest {
+  denied: boolean;
+  failed: boolean;
+  outcome: string;
+  summary: string;
+  /** `cluster` or `http`. */
   type: string;
-  status: string;
-  reason: string;
-  message: string;
-  lastTransitionTime: string;
 }
 
-export interface Status extends Omit<Row, "health"> {
-  health: Health | null;
-  generation: number;
-  observedGeneration: number | null;
-  conditions: Condition[] | null;
-  tracking: { completed: number; remaining: number } | null;
-  urls: { url: string; description?: string }[] | null;
-  update: { reason?: string; message?: string } | null;
-  pendingApproval: unknown;
-  operator: { state: string; message: string };
-  skippedHooks: string[];
-  skipDeleteHooks: boolean;
-}
-
-export interface Diagnosis {
-  state: string;
-  message: string;
-  tip: string;
-  causes: { subject: string; message: string }[][];
-  events: string[];
-  log: string[];
-  next: { command: string; purpose: string }[];
-  notes: string[];
-}
-
-export interface TreeObject {
-  group: string;
-  kind: string;
-  namespace: string;
+/** The declaration of a hook, with its component. */
+export interface HookState {
+  component: string;
+  digest: string | null;
   name: string;
-  created: string | null;
-  health: Health | null;
-  container?: { name: string; problem: string };
-  children: TreeObject[];
 }
 
-export interface Tree {
-  application: Row;
-  objects: TreeObject[];
-  notes: string[];
+export interface InternalCondition {
+  message: string;
+  reason: string;
+  status: string;
+  type: string;
+}
+
+export interface LogEntry {
+  application: string;
+  fields: Record<string, string>;
+  hook: string;
+  level: string;
+  message: string;
+  run: number;
+  /** `hook` or `host`. */
+  source: string;
+  /** The start of the run. */
+  started: string;
+}
+
+/** Either a sample, or with `expire` the deletion of a group. */
+export interface Measurement {
+  expire?: string;
+  group?: string;
+  kind?: string;
+  labels?: Record<string, string>;
+  name?: string;
+  value?: number;
+}
+
+export interface ObjectChange {
+  /** Null if the object was removed. */
+  after: unknown;
+  /** Null if the object was added. */
+  before: unknown;
+  /** `KIND/NAME` */
+  object: string;
+}
+
+/** A write that a hook requested, with its result. */
+export interface Operation {
+  /** Why this operation was denied. All operations of the run are then skipped. */
+  denial?: string;
+  ignoreMissingObject?: boolean;
+  message?: string;
+  object?: unknown;
+  onFailure?: boolean;
+  operation: string;
+  patch?: unknown;
+  program?: string;
+  propagation?: string;
+  /** The reason of the API server, if it failed. */
+  reason?: string;
+  /** `done`, `unchanged`, `failed` or `skipped`. */
+  result: string;
+  subresource?: string;
+  summary: string;
+  /** Absent if there is an `object`. */
+  target?: OperationTarget;
+}
+
+export interface OperationTarget {
+  apiVersion: string;
+  kind: string;
+  name: string;
+  namespace?: string;
+}
+
+/** Whether an operator reconciles the application. */
+export interface OperatorStatus {
+  message: string;
+  /** `Running`, `Down` or `Unknown`. */
+  state: string;
+}
+
+export interface PackageState {
+  digest: unknown;
+  grant: unknown;
+  hooks: HookState[];
+  images: unknown;
+  manifest: unknown;
+}
+
+/** A deletion that waits for approval. */
+export interface PendingDeletion {
+  id: string;
+  /** Empty if the operator is 0.1.1. */
+  objects: string[];
+}
+
+export interface PermissionChanges {
+  added: string[];
+  isFirst: boolean;
+  removed: string[];
+}
+
+/** A request for permissions, for `approve`. */
+export interface PermissionReview {
+  /** The name of the ApplicationApproval, once it is created. */
+  approval: string | null;
+  changes: PermissionChanges;
+  id: string;
+  name: string;
+  namespace: string;
+  plan: ReviewedPlan;
+  spec: ApprovalSpec;
+  version: string;
+}
+
+export interface PlannedObject {
+  change: string;
+  object: string;
+}
+
+export interface PlannedOperation {
+  hook: string;
+  operation: string;
+}
+
+export interface Queue {
+  length: number;
+  name: string;
+  /** `marketplace` for applications, `addon-operator` for modules. */
+  system: string;
+  /** Head first. */
+  tasks: Task[];
+}
+
+/** One run of a hook. */
+export interface RecentRun {
+  /** The binding that triggered the run. */
+  binding: string;
+  /** Name of the hook. */
+  hook: string;
+  /** Run ID, for `barbless runs` and `barbless logs`. */
+  id: number;
+  /** `Succeeded`, or the reason of its failure. */
+  result: string;
+  /** When the run started, RFC 3339. */
+  startTime: string;
+}
+
+export interface RenderedObject {
+  object: unknown;
+  /** The path of its template. */
+  source: string;
+}
+
+/** The operator's plan, or with `unavailable` and `hint` why there is none. */
+export interface ReviewedPlan {
+  hint: string | null;
+  id?: string;
+  objects?: PlannedObject[];
+  operations?: PlannedOperation[];
+  problem: string | null;
+  unavailable?: string;
 }
 
 export interface Revision {
-  revision: number;
-  status: string;
-  version: string;
-  updated: string | null;
-  rollbackOf: number | null;
-  objects: number;
   description: string;
+  objects: number;
+  package: string;
+  revision: number;
+  rollbackOf: number | null;
+  status: string;
+  updated: string | null;
+  version: string;
 }
 
+/** A revision with its diff. */
 export interface RevisionChanges {
+  changes: ObjectChange[];
   comparedWith: number | null;
-  changes: { object: string; before: unknown; after: unknown }[];
+  description: string;
+  objects: number;
+  package: string;
+  revision: number;
+  rollbackOf: number | null;
+  status: string;
+  updated: string | null;
+  version: string;
 }
 
-export interface Step {
-  what: string;
+/** The result of `rollback`. */
+export interface RollbackResult {
+  done: boolean;
+  name: string;
+  namespace: string | null;
+  revision: number;
+}
+
+/** A run by itself. */
+export interface Run {
+  application: string;
+  attempt: number;
+  backtrace?: string[];
+  binding: string;
+  component: string;
+  error?: unknown;
+  hint?: string;
+  hook: string;
+  inputDigest: string;
+  instance: RunInstance;
+  /** Absent if the input was not kept. */
+  limits?: Usage;
+  log: string[];
+  logLines: number;
+  /** Why it did not succeed. */
+  message?: string;
+  metrics: Measurement[];
+  operations: Operation[];
+  /** Whether its input is kept; null if that was not checked. */
+  replayable: boolean | null;
+  /** Absent if the input was not kept. */
+  requests?: HookRequest[];
+  result: string;
+  run: number;
+  /** Absent if the input was not kept. */
+  snapshotObjects?: Record<string, SnapshotProjection[]>;
+  snapshots: Record<string, SnapshotSummary>;
   started: string;
+  trigger: Trigger;
+  usage: Usage;
+  values: ValuesChange[];
+  valuesChanges: number;
+  /** Absent if the input was not kept. */
+  valuesDiff?: ValueDiff[];
+}
+
+export interface RunInstance {
+  isModule?: boolean;
+  name: string;
+  namespace: string;
+  packageName: string;
+  packageVersion: string;
+}
+
+/** A run in a list. */
+export interface RunSummary {
+  application: string;
+  attempt: number;
+  binding: string;
+  component: string;
+  hook: string;
+  inputDigest: string;
+  logLines: number;
+  /** Why it did not succeed. */
+  message?: string;
+  operations: number;
+  /** Whether its input is kept; null if that was not checked. */
+  replayable: boolean | null;
+  result: string;
+  run: number;
+  started: string;
+  trigger: Trigger;
+  usage: Usage;
+  valuesChanges: number;
+}
+
+export interface Schedule {
+  crontab: string;
+  hook: string;
+  name: string;
+  next: string | null;
+}
+
+/** Whether an application may run, and what is due when. Only modules have the optional fields. */
+export interface Scheduling {
+  available?: boolean;
+  critical?: boolean;
+  hasCrds?: boolean;
+  inBundle?: boolean;
+  lastCause: string;
+  name: string;
+  namespace: string | null;
+  nextDriftCheck: string | null;
+  package: string | null;
+  reasons?: string[];
+  requirements: unknown;
+  schedules: Schedule[];
+  state: string;
+  unmet: UnmetRequirement[];
+  version: string | null;
+  waitsFor?: string[];
+  weight?: number;
+}
+
+/** The cluster that the web UI is connected to. */
+export interface SessionInfo {
+  cluster: string;
+  context: string | null;
+  dev: boolean;
+  /** The flags with which a command reaches the same cluster and operator. */
+  flags: string;
+  namespace: string;
+  version: string;
+}
+
+/** One Kubernetes binding. It has either `notSynchronised`, or `objects`, `count` and `bytes`. */
+export interface Snapshot {
+  apiVersion: string;
+  binding: string;
+  bytes?: number;
+  count?: number;
+  hook: string;
+  kind: string;
+  notSynchronised?: string;
+  objects?: SnapshotObject[];
+}
+
+export interface SnapshotObject {
+  name: string;
+  namespace: string;
+  /** Null unless the binding keeps whole objects. */
+  object: unknown;
+  projection: unknown;
+}
+
+export interface SnapshotProjection {
+  name: string;
+  namespace: string;
+  projection: unknown;
+}
+
+/** Has either `notSynchronised` or all other fields. */
+export interface SnapshotSummary {
+  bytes?: number;
+  notSynchronised?: string;
+  objects?: number;
+  sha256?: string;
+}
+
+/** One Application or Module. It has no settings: only the operator knows which of them are secret. */
+export interface Status {
+  blockedBy: BlockedBy | null;
+  conditions: Condition[] | null;
+  created: string;
+  currentVersion: string | null;
+  deleted: string | null;
+  deletionStep: string | null;
+  finalizers: string[] | null;
+  generation: number;
+  health: ApplicationHealth | null;
+  lastRun: RecentRun | null;
+  maintenance: string | null;
+  message: string | null;
+  name: string;
+  /** Null for a module. */
+  namespace: string | null;
+  observedGeneration: number | null;
+  operator: OperatorStatus;
+  package: string | null;
+  /** What waits for approval: `permissions` or `deletion`. */
+  pending: string | null;
+  pendingApproval: unknown;
+  pendingDeletion: PendingDeletion | null;
+  ready: boolean;
+  recentRuns: RecentRun[] | null;
+  repository: string | null;
+  skipDeleteHooks: boolean;
+  skippedHooks: string[];
+  state: string;
+  suspensionStep: string | null;
+  tip: string | null;
+  tracking: Tracking | null;
+  update: UpdateStatus | null;
+  urls: Url[] | null;
+  version: string | null;
+}
+
+/** A step other than a hook run, such as loading, rendering or applying. */
+export interface Step {
+  failed: boolean;
   ms: number;
   outcome: string;
-  failed: boolean;
+  started: string;
+  what: string;
 }
 
-export interface Dump {
-  desired: { settings: unknown } | null;
-  package: { hooks: { name: string }[] } | null;
-  settings: unknown;
-  values: unknown;
-  steps: Step[];
-  valueOrigins: { pointer: string; hook: string }[];
+export interface Suggestion {
+  command: string;
+  purpose: string;
+}
+
+export interface Task {
+  detail: string;
+  error: TaskError | null;
+  failures: number;
+  hook: string | null;
+  name: string;
+  retryInSeconds: number | null;
+  state: string;
+}
+
+export interface TaskError {
+  hint?: string;
+  message: string;
+  reason: string;
+  retryAfterMs?: number;
+}
+
+/** `status.tracking` of the object. */
+export interface Tracking {
+  completed: number;
+  remaining: number;
+}
+
+/** The view `tree`. */
+export interface Tree {
+  application: ApplicationRow;
+  notes: string[];
+  objects: TreeObject[];
+}
+
+export interface TreeObject {
+  children: TreeObject[];
+  /** The failing container of a Pod. */
+  container?: ContainerProblem;
+  created: string | null;
+  group: string;
+  /** Null for a kind without a check. */
+  health: Health | null;
+  kind: string;
+  name: string;
+  namespace?: string;
+  /** Empty if the object is missing. */
+  uid: string;
+  version: string;
+}
+
+/** Why a hook ran. Exactly one field is present. */
+export interface Trigger {
+  events?: TriggerEvent[];
+  lifecycle?: string;
+  review?: TriggerReview;
+  schedule?: string;
+  synchronization?: string[];
+}
+
+/** It has no contents of the object, which may be secret. */
+export interface TriggerEvent {
+  binding: string;
+  event: string;
+  name: string;
+  namespace: string;
+}
+
+export interface TriggerReview {
+  binding: string;
+  kind: string;
+  request: unknown;
+}
+
+export interface UnmetRequirement {
+  actual: string;
+  reason: string;
+  required: string;
+  subject: string;
+}
+
+/** `status.update` of the object. */
+export interface UpdateStatus {
+  message?: string;
+  reason?: string;
+}
+
+/** A URL of an application. */
+export interface Url {
+  /** What the URL serves. */
+  description: string;
+  /** The URL. */
+  url: string;
 }
 
 export interface Usage {
   cpuUs: number;
-  wallUs: number;
-  memoryBytes: number;
   hostCalls: number;
+  memoryBytes: number;
+  wallUs: number;
 }
 
-interface RunBase {
-  run: number;
+export interface ValueDiff {
+  after?: unknown;
+  before?: unknown;
+  pointer: string;
+}
+
+/** The hook that set a value. */
+export interface ValueOrigin {
   hook: string;
-  binding: string;
-  attempt: number;
-  started: string;
-  result: string;
-  message?: string;
-  usage: Usage;
+  pointer: string;
 }
 
-export interface RunSummary extends RunBase {
-  operations: number;
-  valuesChanges: number;
-  logLines: number;
-}
-
-export interface Operation {
-  operation: string;
-  summary: string;
-  result: string;
-  reason?: string;
-  message?: string;
-  target?: { kind: string; name: string; namespace?: string };
-  object?: { kind?: string; metadata?: { name?: string; namespace?: string } };
-  patch?: unknown;
-  program?: string;
-  propagation?: string;
-  subresource?: string;
-}
-
-export interface Trigger {
-  lifecycle?: string;
-  schedule?: string;
-  synchronization?: string[];
-  events?: { binding: string; event: string; namespace: string; name: string }[];
-  review?: { kind: string; binding: string; request: unknown };
-}
-
-export interface Run extends RunBase {
-  trigger: Trigger;
-  hint?: string;
-  backtrace?: string[];
-  component: string;
-  inputDigest: string;
-  instance: { packageName: string; packageVersion: string };
-  snapshots: Record<string, { objects: number; bytes: number }>;
-  operations: Operation[];
-  values: { set?: string; remove?: string; value?: unknown }[];
-  metrics: { name: string; kind: string; value: number; labels?: unknown }[];
-  log: string[];
-  replayable: boolean | null;
-  // The next four are missing if the run's input was not kept.
-  limits?: Usage | null;
-  requests?: { type: string; summary: string; outcome: string; denied: boolean; failed: boolean }[] | null;
-  valuesDiff?: { pointer: string; before?: unknown; after?: unknown }[] | null;
-  snapshotObjects?: Record<string, { namespace: string; name: string; projection: unknown }[]> | null;
-}
-
-export interface Replay {
-  identical: boolean;
-  parts: { part: string; identical: boolean; differences: { title: string; lines: string[]; linesCut?: number }[] }[];
-}
-
-export interface PermissionReview {
-  id: string;
-  version: string;
-  spec: { packageName: string; packageRepositoryName: string; permissions: unknown[] };
-  changes: { isFirst: boolean; added: string[]; removed: string[] };
-  plan: {
-    objects?: { change: string; object: string }[];
-    operations?: { hook: string; operation: string }[];
-    problem?: string | null;
-    unavailable?: string;
-    hint?: string | null;
-  };
-}
-
-export interface DeletionReview {
-  id: string;
-  request: string;
-}
-
-export interface Task {
-  name: string;
-  hook: string | null;
-  detail: string;
-  state: string;
-  failures: number;
-  retryInSeconds: number | null;
-  error: { reason: string; message: string; hint?: string | null } | null;
-}
-
-export interface Queue {
-  name: string;
-  length: number;
-  tasks: Task[];
-}
-
-export interface Scheduling extends Subject {
-  state: string;
-  unmet?: { subject: string; required: string; actual: string | null }[];
-  waitsFor?: string[];
-  reasons?: string[];
-  schedules?: { hook: string; name: string; crontab: string; next: string | null }[];
+/** Has either `set` and `value`, or `remove`. */
+export interface ValuesChange {
+  remove?: string;
+  set?: string;
+  value?: unknown;
 }

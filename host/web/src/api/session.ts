@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Session } from "./documents";
+import type { SessionInfo as Session } from "./documents";
 
 export const SessionContext = createContext<Session | undefined>(undefined);
 

@@ -1,7 +1,7 @@
 // The list of applications and modules.
 
 import { useMemo } from "preact/hooks";
-import type { List, Row } from "../api/documents";
+import type { List, ApplicationRow as Row } from "../api/documents";
 import { useNamespaced } from "../api/namespaced";
 import { useResource } from "../api/resource";
 import { pageOf, spelled } from "../api/subject";

@@ -1,6 +1,6 @@
 // The list of everything that waits for an approval.
 
-import type { List, Row } from "../api/documents";
+import type { List, ApplicationRow as Row } from "../api/documents";
 import { useNamespaced } from "../api/namespaced";
 import { useResource } from "../api/resource";
 import { pageOf, spelled } from "../api/subject";

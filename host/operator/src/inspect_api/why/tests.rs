@@ -1,9 +1,10 @@
-use serde_json::json;
+use barbless_engine::documents::convert;
+use serde_json::{Value, json};
 
 use super::super::{status, tree};
 use super::*;
 
-fn application(state: &str, reason: &str, message: &str) -> Value {
+fn application(state: &str, reason: &str, message: &str) -> Status {
     status::status(&json!({
         "metadata": {"namespace": "shop", "name": "web", "generation": 2},
         "status": {"observedGeneration": 2, "summary": {"state": state, "message": message},
@@ -27,7 +28,7 @@ fn crashing() -> Value {
 }
 
 /// The first object is the root.
-fn of(status: &Value, objects: &[Value]) -> Diagnosis {
+fn of(status: &Status, objects: &[Value]) -> Diagnosis {
     let roots = tree::build(objects.get(..1).unwrap_or_default(), objects);
     diagnose(status, &Operator::Running("a is the leader".to_owned()), "system", &roots).0
 }
@@ -63,9 +64,8 @@ fn each_obstacle_has_its_next_command() {
         ("RequirementsUnmet", "needs postgres", "barbless scheduler shop/web"),
         ("SettingsInvalid", "replicas", "kubectl edit applications.deckhouse.io web -n shop"),
         ("ManifestsApplyFailed", "refused", "barbless render shop/web"),
-        ("HookFailed", "Oops: hook 'a': Oops: no", "barbless logs shop/web --hook a"),
-        ("HookFailed", "hook '$(id)': no", "barbless logs shop/web --hook '$(id)'"),
-        ("", "hook 'a': binding 'b' is not synchronised: no", "barbless snapshots shop/web --hook a"),
+        ("HookFailed", "hook 'a': a message names no hook", "barbless queue dump shop/web"),
+        (NOT_SYNCHRONISED, "", "barbless snapshots shop/web"),
         ("LoadFromFilesystemFailed", "hook 'a', binding 'b': denied", "barbless queue dump shop/web -o yaml"),
         ("Pending", "fetching", "barbless queue dump shop/web"),
     ] {
@@ -76,10 +76,10 @@ fn each_obstacle_has_its_next_command() {
 #[test]
 fn a_ready_status_is_doubted_when_nobody_keeps_it_up_to_date() {
     let mut status = application("Ready", "", "");
-    let causes = |status: &Value, operator| diagnose(status, &operator, "system", &[]).0.causes.len();
+    let causes = |status: &Status, operator| diagnose(status, &operator, "system", &[]).0.causes.len();
     assert_eq!(causes(&status, Operator::Down(String::new())), 1);
     assert_eq!(causes(&status, Operator::Unknown(String::new())), 0);
-    status["generation"] = json!(3);
+    status.generation = 3;
     assert_eq!(causes(&status, Operator::Unknown(String::new())), 1);
     assert_eq!(causes(&status, Operator::Running(String::new())), 1);
 }
@@ -91,5 +91,53 @@ fn the_verdict_of_a_custom_check_is_followed() {
         let resource = json!({"resource": "example.com/Database:shop/db", "status": "Degraded", "check": check});
         tree::take_verdicts(&mut roots, &json!({"resources": [resource]}));
         assert_eq!(worst_path(&roots).len(), length);
+    }
+}
+
+#[test]
+fn the_blocker_is_taken_from_fields_whatever_the_message_says() {
+    let next = |reason: &str, blocked_by: Value, runs: &[(&str, &str)]| {
+        let runs = runs.iter().zip(1..).map(|((hook, result), id)| {
+            json!({"id": id, "hook": hook, "binding": "beforeHelm", "result": result, "startTime": ""})
+        });
+        let status = Status {
+            blocked_by: convert(&blocked_by),
+            recent_runs: convert(&Vec::from_iter(runs)),
+            ..application("Failed", reason, "hook 'x': binding 'y' is blocked by module/z")
+        };
+        of(&status, &[]).next.swap_remove(0).command
+    };
+    let runs = [("a", "HookError"), ("b", "HookError"), ("b", "Succeeded"), ("c", "HookCancelled")];
+    assert_eq!(next("HookFailed", Value::Null, &runs), "barbless runs shop/web --run 1");
+    assert_eq!(next("Pending", Value::Null, &runs), "barbless queue dump shop/web");
+    assert_eq!(next("HookFailed", json!({"hook": "$(id)"}), &[]), "barbless logs shop/web --hook '$(id)'");
+    assert_eq!(next("", json!({"hook": "a", "binding": "b"}), &[]), "barbless snapshots shop/web --hook a");
+    assert_eq!(next("", json!({"module": "cni"}), &[]), "barbless why module/cni");
+}
+
+#[test]
+fn a_pending_deletion_is_read_from_its_field() {
+    let pending = json!({"id": "0a1b", "objects": ["PersistentVolumeClaim shop/data"]});
+    let object = json!({"metadata": {"namespace": "shop", "name": "web"}, "status": {"observedGeneration": 0, "pendingDeletion": pending}});
+    let diagnosis = of(&status::status(&object), &[]);
+    assert_eq!(diagnosis.causes[0][0].message, "it would delete PersistentVolumeClaim shop/data");
+    assert_eq!(diagnosis.next[0].command, "barbless approve shop/web --id 0a1b");
+}
+
+#[test]
+fn a_pending_claim_is_a_cause_unless_the_operator_finds_it_healthy() {
+    let claim = object("v1", "PersistentVolumeClaim", "data", "", &json!({"phase": "Pending"}));
+    let listed = |name: &str, status: &str| json!({"status": "Degraded", "resources": [{"resource": name, "status": status, "check": "built-in"}]});
+    for (reported, length) in [
+        (Value::Null, 1),
+        (json!({"status": "Healthy"}), 0),
+        (listed("PersistentVolumeClaim:shop/data", "Healthy"), 0),
+        (listed("PersistentVolumeClaim:shop/data", "Progressing"), 1),
+        (listed("Pod:shop/a", "Healthy"), 0),
+        (listed("Pod:shop/a", "Degraded"), 1),
+    ] {
+        let mut roots = tree::build(std::slice::from_ref(&claim), &[]);
+        tree::take_verdicts(&mut roots, &reported);
+        assert_eq!(worst_path(&roots).len(), length, "{reported}");
     }
 }

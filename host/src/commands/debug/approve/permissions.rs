@@ -4,12 +4,12 @@ use barbless_cluster::crd::PendingApproval;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ApplicationId;
-use barbless_engine::format::{list, text_of};
+use barbless_engine::documents::{PermissionReview, ReviewedPlan, convert};
+use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Report, printable};
 use barbless_operator::inspect_api::errors::refusal;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
-use barbless_operator::inspect_api::status;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::commands::debug::session::Session;
 
@@ -29,50 +29,56 @@ pub(super) fn request<'a>(
     }
 }
 
-pub(super) async fn review(session: &Session, request: &ApprovalRequest<'_>, version: &str) -> Result<Value, Report> {
+pub(super) async fn review(
+    session: &Session,
+    request: &ApprovalRequest<'_>,
+    version: &str,
+) -> Result<PermissionReview, Report> {
     let (application, id) = (request.application, request.id());
     let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
     let changes = request
         .changes(&approvals)
         .ok_or_else(|| Report::new("NothingToApprove", "the request is already approved"))?;
     let query = Query { scope: Scope::One(application.clone()), view: View::Approval, options: Options::default() };
-    let plan = match session.ask(&query).await.map(|mut it| it["items"][0].take()) {
-        Ok(plan) if plan["id"] == id => plan,
+    let plan = match session.items::<ReviewedPlan>(&query).await.map(|mut it| it.pop()) {
+        Ok(Some(plan)) if plan.id.as_ref() == Some(&id) => plan,
         Ok(_) => {
             return Err(Report::new("RequestChanged", "the request has just changed").hint("run the command again"));
         }
-        Err(report) => json!({"unavailable": report.message, "hint": report.hint}),
+        Err(report) => ReviewedPlan { unavailable: Some(report.message), hint: report.hint, ..ReviewedPlan::default() },
     };
-    Ok(json!({
-        "namespace": application.namespace(), "name": application.name(), "id": id, "version": version,
-        "spec": request.approval(), "changes": changes, "plan": plan, "approval": null,
-    }))
+    Ok(PermissionReview {
+        namespace: application.namespace().to_owned(),
+        name: application.name().to_owned(),
+        id,
+        version: version.to_owned(),
+        spec: convert(&request.approval()),
+        changes: convert(&changes),
+        plan,
+        approval: None,
+    })
 }
 
-pub(super) fn text(document: &Value) -> String {
-    let (spec, changes, plan) = (&document["spec"], &document["changes"], &document["plan"]);
-    let [package, repository, version] =
-        [&spec["packageName"], &spec["packageRepositoryName"], &document["version"]].map(text_of);
+pub(super) fn text(review: &PermissionReview) -> String {
+    let PermissionReview { namespace, name, version, spec, changes, plan, .. } = review;
+    let (package, repository) = (&spec.package_name, &spec.package_repository_name);
     let mut lines =
-        vec![format!("{}: package {package} {version} of repository {repository}", status::subject(document))];
+        vec![format!("{}: package {package} {version} of repository {repository}", spelled(Some(namespace), name))];
     let mut section = |title: &str, items: Vec<String>| {
         let none = items.is_empty().then(|| "none".to_owned());
         lines.extend([String::new(), title.to_owned()]);
         lines.extend(items.into_iter().chain(none).map(|it| format!("  {it}")));
     };
-    let signed = |sign, key| list(&changes[key]).iter().map(move |it| format!("{sign} {}", text_of(it)));
-    let title = match changes["isFirst"] == true {
+    let title = match changes.is_first {
         true => "Permissions (first approval in this namespace):",
         false => "Permissions, compared with those approved:",
     };
-    section(title, signed('+', "added").chain(signed('-', "removed")).collect());
-    let operations = list(&plan["operations"])
-        .iter()
-        .map(|it| format!("hook '{}': {}", text_of(&it["hook"]), text_of(&it["operation"])));
-    let objects =
-        list(&plan["objects"]).iter().map(|it| format!("{} {}", text_of(&it["change"]), text_of(&it["object"])));
-    let notes = [("problem", "incomplete"), ("unavailable", "not available"), ("hint", "help")];
-    let notes = notes.into_iter().filter_map(|(key, label)| Some(format!("{label}: {}", plan[key].as_str()?)));
+    let added = changes.added.iter().map(|it| format!("+ {it}"));
+    section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
+    let operations = plan.operations.iter().flatten().map(|it| format!("hook '{}': {}", it.hook, it.operation));
+    let objects = plan.objects.iter().flatten().map(|it| format!("{} {}", it.change, it.object));
+    let notes = [(&plan.problem, "incomplete"), (&plan.unavailable, "not available"), (&plan.hint, "help")];
+    let notes = notes.into_iter().filter_map(|(note, label)| Some(format!("{label}: {}", note.as_ref()?)));
     // A problem can quote the package, so its further lines are indented more than any item.
     let notes = notes.flat_map(|it| Vec::from_iter(it.replace('\n', "\n    ").lines().map(str::to_owned)));
     section("Plan:", operations.chain(objects).chain(notes).collect());

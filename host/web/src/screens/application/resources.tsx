@@ -25,7 +25,8 @@ function rootOf({ application, objects }: Tree): TreeObject {
   const { namespace, name, created, state, message } = application;
   const kind = namespace === null ? "Module" : "Application";
   const health = { status: state, message: message ?? "" };
-  return { group: "deckhouse.io", kind, namespace: namespace ?? "", name, created, health, children: objects };
+  const identity = { group: "deckhouse.io", version: "v1alpha1", uid: "" };
+  return { ...identity, kind, namespace: namespace ?? "", name, created, health, children: objects };
 }
 
 function find(branch: Branch, id: string): Branch | undefined {

@@ -1,6 +1,6 @@
 // Queues and schedules, of everything or of one application.
 
-import type { List, Queue, Row, Scheduling } from "../../api/documents";
+import type { List, Queue, ApplicationRow as Row, Scheduling } from "../../api/documents";
 import { useNamespaced } from "../../api/namespaced";
 import { type Resource, useResource } from "../../api/resource";
 import { type Subject, apiPath, ownerOfQueue, spelled } from "../../api/subject";

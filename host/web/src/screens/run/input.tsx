@@ -65,12 +65,12 @@ export function Snapshots({ run }: { run: Run }) {
             <>
               <code class="grow">{binding}</code>
               <span class="muted">
-                {count(snapshot.objects, "object")} · {bytes(snapshot.bytes)}
+                {count(snapshot.objects ?? 0, "object")} · {bytes(snapshot.bytes ?? 0)}
               </span>
             </>
           }
         >
-          <SnapshotObjects total={snapshot.objects} objects={run.snapshotObjects?.[binding]} />
+          <SnapshotObjects total={snapshot.objects ?? 0} objects={run.snapshotObjects?.[binding]} />
         </Disclosure>
       ))}
     </Card>

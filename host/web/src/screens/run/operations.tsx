@@ -14,7 +14,7 @@ interface Outcome {
   explanation?: string;
 }
 
-function outcomeOf(run: Run, operation: Operation, index: number): Outcome {
+function outcomeOf(operation: Operation): Outcome {
   switch (operation.result) {
     case "done":
       return { label: "Done", tone: "good" };
@@ -22,22 +22,17 @@ function outcomeOf(run: Run, operation: Operation, index: number): Outcome {
       return { label: "Unchanged", tone: "idle" };
     case "failed":
       return { label: "Failed", tone: "bad", explanation: `${operation.reason}: ${operation.message}` };
-    case "skipped": {
-      // The host checks all operations before it applies any. The record marks them all as skipped, and only the run's
-      // message says which one was rejected.
-      const [, position, explanation] = /: operation (\d+): (.*)/s.exec(run.message ?? "") ?? [];
-      if (run.result !== "HookError" && Number(position) === index + 1) {
-        return { label: run.result === "HookDenied" ? "Denied" : "Rejected", tone: "bad", explanation };
-      }
+    case "skipped":
+      if (operation.denial !== undefined) return { label: "Denied", tone: "bad", explanation: operation.denial };
       return { label: "Skipped", tone: "idle", explanation: "Not tried, because the run or another operation failed." };
-    }
     default:
       return { label: operation.result, tone: "idle" };
   }
 }
 
 function targetOf({ target, object, summary }: Operation): string {
-  const { kind, namespace, name } = target ?? { kind: object?.kind, ...object?.metadata };
+  const written = object as { kind?: string; metadata?: { name?: string; namespace?: string } } | undefined;
+  const { kind, namespace, name } = target ?? { kind: written?.kind, ...written?.metadata };
   return kind && name ? `${kind} ${qualified(namespace, name)}` : summary;
 }
 
@@ -52,7 +47,7 @@ export function Operations({ run }: { run: Run }) {
       <Truncated items={operations}>
         {(shown) =>
           shown.map((operation, index) => {
-            const { label, tone, explanation } = outcomeOf(run, operation, index);
+            const { label, tone, explanation } = outcomeOf(operation);
             return (
               <Disclosure
                 key={index}

@@ -2,7 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { ApiError, parse, perform } from "../../api/client";
-import type { Replay, Run } from "../../api/documents";
+import type { Run } from "../../api/documents";
+import type { Replay } from "../../api/replay";
 import { printable } from "../../api/printable";
 import { type Subject, spelled } from "../../api/subject";
 import { DiffLines } from "../../components/code";

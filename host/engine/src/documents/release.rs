@@ -1,0 +1,72 @@
+//! The views `history`, `render` and `approval`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Revision {
+    pub revision: u32,
+    pub status: String,
+    pub package: String,
+    pub version: String,
+    pub updated: Option<String>,
+    pub rollback_of: Option<u32>,
+    pub objects: usize,
+    pub description: String,
+}
+
+/// A revision with its diff.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RevisionChanges {
+    #[serde(flatten)]
+    pub revision: Revision,
+    pub compared_with: Option<u32>,
+    pub changes: Vec<ObjectChange>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ObjectChange {
+    /// `KIND/NAME`
+    pub object: String,
+    /// Null if the object was added.
+    pub before: Option<Value>,
+    /// Null if the object was removed.
+    pub after: Option<Value>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RenderedObject {
+    /// The path of its template.
+    pub source: String,
+    pub object: Value,
+}
+
+/// What a version would change if its permissions were approved.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ApprovalPlan {
+    pub id: String,
+    pub objects: Vec<PlannedObject>,
+    pub operations: Vec<PlannedOperation>,
+    /// Why the plan is incomplete.
+    pub problem: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PlannedObject {
+    pub change: String,
+    pub object: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PlannedOperation {
+    pub hook: String,
+    pub operation: String,
+}
