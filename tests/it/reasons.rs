@@ -20,6 +20,8 @@ const SKIPPED: &str = "node_modules tests tests.rs benches examples target domai
 const OTHER_WORDS: &[&str] = &[
     // Kubernetes: kinds, values of fields, and reasons that Barbless only reads.
     "AdmissionReview ConversionReview DeleteOptions Status Scale TokenReview SubjectAccessReview PodSecurityPolicy \
+     CSIStorageCapacity LeaseCandidate LocalSubjectAccessReview PodCertificateRequest ResourceClaim \
+     ResourceClaimTemplate SecretProviderClass \
      SecretList ClusterRoleList ClusterRoleBindingList RoleList RoleBindingList True False Normal Warning Success \
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \
@@ -29,7 +31,7 @@ const OTHER_WORDS: &[&str] = &[
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
      OperatorConfiguration Accepted Configured Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
-     RequestsAccepted Stalled Verified Active Error",
+     RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Tasks, their steps and their states, as the queues show them.
     "ApplyKubeConfigValues ConvergeModules DiscoverHelmReleases GlobalHookEnableKubernetesBindings \
      GlobalHookEnableScheduleBindings GlobalHookRun GlobalHookWaitKubernetesSynchronization HookRun ModuleDelete \

@@ -60,6 +60,10 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "safety::policy::a_cluster_wide_operator_refuses_applications_in_its_own_namespace",
         "its operator watches all namespaces",
     ),
+    (
+        "safety::neighbours::an_ordinary_chart_installs_upgrades_and_returns_to_its_pvcs_without_a_grant",
+        "its autoscaler is never healthy without a metrics server",
+    ),
     ("runs::", "are about what is kept of runs, not about the API"),
 ];
 

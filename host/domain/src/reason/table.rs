@@ -483,7 +483,7 @@ pub const AREAS: &[Area] = &[
         row("ValuesInvalid", Failed, "The values do not satisfy the chart's `values.schema.json`."),
     ] },
     Area { title: "Releases", reasons: &[
-        row("AdoptionBlocked", Failed, "A Helm release cannot be adopted without changing its objects.")
+        row("AdoptionBlocked", Failed, "A Helm release cannot be adopted without changing its objects, or its records are missing.")
             .fix("Use the chart version and values that Helm installed."),
         row("ApplyTimedOut", Failed, "The objects of the release did not become ready in time.")
             .fix("Check the events and logs of the objects in the message."),
@@ -752,12 +752,12 @@ pub const AREAS: &[Area] = &[
         row("NoResourceReconciliation", Failed, "`spec.maintenance` is set, so objects are not reconciled."),
         row("ObjectsEdited", Failed, "Live objects differ from the release.")
             .fix("Undo the edit, or add the field to `spec.driftDetection.ignore`."),
-        row("Observing", Failed, "A new version is installed, and is rolled back if it turns Degraded."),
+        row("Observing", Failed, "A new version is installed, and is rolled back if it turns Degraded or unavailable."),
         row("Pending", Failed, "The installation or update has not finished yet."),
         row("ReadinessProbeFailed", Failed, "The last run of a readiness hook failed. It runs again periodically."),
         row("Ready", Failed, "The application is installed and its resources are healthy."),
         row("Reconciled", Failed, "The version and generation in the Event are ready."),
-        row("Reconciling", Failed, "A rollout is in progress, or health has not been assessed yet."),
+        row("Reconciling", Failed, "An object is not ready yet, or health has not been assessed yet."),
         row("ReleaseKept", Failed, "The Application is deleted, and its objects and release records stay.")
             .fix("Create an Application of the same name to resume the release, or to delete it."),
         row("Removing", Failed, "In `barbless scheduler`: the application is being removed."),
