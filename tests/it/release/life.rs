@@ -121,6 +121,23 @@ async fn o23_a_field_of_somebody_else_is_a_conflict_unless_it_is_taken() {
     assert_eq!(site.get(&deployment("d")).await.unwrap()["spec"]["replicas"], 3, "it is left to whoever scaled");
 }
 
+/// A controller that writes the status of a Deployment makes a forced apply lose its precondition.
+#[tokio::test]
+async fn a_field_is_taken_although_several_races_are_lost() {
+    let site = Site::new().await;
+    let chart = |word: &str| chart().put("a.yaml", [config_map_with("x", json!({"word": word}))]);
+    site.install(&chart("1")).await.unwrap();
+    site.apply_as(&config_map_with("x", json!({"word": "1"})), "somebody").await;
+    let rule = json!([{"object": "ConfigMap/x", "field": ".data.word", "do": "take"}]);
+    let taking = site.with(|options| options.rules = conflict::rules(&rule).unwrap());
+    // After the new record, every third write is the forced apply.
+    for race in 0..4 {
+        site.api.inject(Fault { passed: 3 + 3 * race, ..Fault::refuse(Scope::Writes, 409, 1) });
+    }
+    taking.upgrade(&chart("2")).await.unwrap();
+    assert_eq!(site.get(&config_map("x")).await.unwrap()["data"]["word"], "2");
+}
+
 /// An object that Helm wrote with client-side apply: its fields become ours, and one that the chart drops goes.
 #[tokio::test]
 async fn o24_fields_of_client_side_apply_are_taken_over() {

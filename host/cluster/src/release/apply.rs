@@ -19,6 +19,8 @@ use crate::request::{Target, metadata};
 
 /// Manager of the replicas that an object got when it was created.
 const INITIAL_MANAGER: &str = "barbless-initial";
+/// Applies that taking a field needs: the first, one over a known resource version, and the forced one.
+const APPLIES_PER_ATTEMPT: u32 = 3;
 
 impl Run<'_> {
     /// Applies an object of the release, as its annotations say.
@@ -170,7 +172,7 @@ impl Run<'_> {
         let resource = self.served(target).await?;
         let at = Target { resource: &resource, object: target };
         let manager = &self.options.manager;
-        let mut pause = CONFLICT_PAUSE;
+        let mut lost_races = 0;
         // What is applied: without what is left to others, and only over the state that the decision was made about.
         let mut wanted = object.clone();
         let mut force = false;
@@ -189,7 +191,7 @@ impl Run<'_> {
         };
         let mut checked = before.map(Cow::Borrowed);
         let mut marked = Cow::Borrowed(object);
-        for _ in 0..CONFLICT_RETRIES {
+        for _ in 0..CONFLICT_RETRIES * APPLIES_PER_ATTEMPT {
             let attempt = async {
                 if is_stale {
                     self.remove_stale_fields(&at, object, checked.as_deref()).await?;
@@ -220,8 +222,11 @@ impl Run<'_> {
                 }
             }
             if error.is_lost_race() {
-                tokio::time::sleep(pause).await;
-                pause *= 2;
+                tokio::time::sleep(CONFLICT_PAUSE * 2_u32.pow(lost_races)).await;
+                lost_races += 1;
+                if lost_races == CONFLICT_RETRIES {
+                    break;
+                }
                 // The state is another; what is taken of it is decided again.
                 (wanted, force) = (Value::clone(&marked), false);
             } else if let Some(conflict) = error.field_conflict(target) {
