@@ -10,13 +10,14 @@ use barbless_domain::event::Desired;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention};
 use barbless_domain::operation::Propagation;
+use barbless_domain::release::{RemovalInput, plan_removal};
 use barbless_domain::request::Requests;
 use serde_json::{Value, json};
 
 use crate::application::{MANAGER, reference};
 use crate::crd::{DeletionPolicy, GROUP, VERSION};
 use crate::request::{Target, annotation, metadata};
-use crate::{Cluster, Error, SeenApplication};
+use crate::{Cluster, Error, SeenApplication, harmless};
 
 /// On a marker: the UID of its Application.
 const MARKER_OF: &str = "packages.deckhouse.io/application-uid";
@@ -28,6 +29,11 @@ fn marker_ref(id: &ApplicationId) -> ObjectRef {
 
 fn is_owned_by(marker: &Value, uid: &str) -> bool {
     marker["metadata"]["ownerReferences"].as_array().into_iter().flatten().any(|it| it["uid"] == uid)
+}
+
+/// Whether RBAC, a quota or an admission policy forbids markers.
+fn is_refusal(error: &Error) -> bool {
+    matches!(error.code(), Some(400 | 403 | 422))
 }
 
 impl SeenApplication {
@@ -76,15 +82,25 @@ impl Cluster {
     /// # Errors
     /// If that cannot be found out. The deletion has to wait then.
     pub async fn retention(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
-        if seen.application.spec.deletion_policy == Some(DeletionPolicy::Orphan) {
+        let SeenApplication { id, uid, application, .. } = seen;
+        if application.spec.deletion_policy == Some(DeletionPolicy::Orphan) {
             return Ok(Some(Retention::DeletionPolicy));
         }
-        let has_finalizer = seen.application.metadata.finalizers.iter().flatten().any(|it| it == "orphan");
-        let is_orphaned = |it: Value| annotation(&it, MARKER_OF) == Some(&seen.uid) && !is_owned_by(&it, &seen.uid);
-        if has_finalizer || self.marker(&seen.id).await?.is_some_and(is_orphaned) {
+        if application.metadata.finalizers.iter().flatten().any(|it| it == "orphan") {
             return Ok(Some(Retention::Cascade));
         }
-        Ok(self.is_definition_terminating().await?.then_some(Retention::DefinitionDeleted))
+        let is_orphaned = match self.marker(id).await {
+            Ok(Some(marker)) => Ok(annotation(&marker, MARKER_OF) == Some(uid) && !is_owned_by(&marker, uid)),
+            // A foreground deletion removes the marker. Its absence says that only if it could have been created.
+            Ok(None) => Self::new(harmless(self.host().client().clone())).put_marker(seen).await.map(|()| false),
+            Err(error) => Err(error),
+        };
+        match is_orphaned {
+            Ok(true) => Ok(Some(Retention::Cascade)),
+            _ if self.is_definition_terminating().await? => Ok(Some(Retention::DefinitionDeleted)),
+            Err(error) if !is_refusal(&error) || Box::pin(self.needs_explicit_policy(seen)).await? => Err(error),
+            _ => Ok(None),
+        }
     }
 
     /// Internal. Gives an Application that is not being deleted its marker.
@@ -98,7 +114,33 @@ impl Cluster {
         if seen.has_finalizer() && self.marker(id).await?.is_some_and(is_current) {
             return Ok(());
         }
-        let (host, target) = (self.host.as_deref().unwrap_or(self), marker_ref(id));
+        self.put_marker(seen).await
+    }
+
+    /// Internal. Deletes the marker that an Application with this UID has left without an owner.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn delete_marker(&self, id: &ApplicationId, uid: &str) -> Result<(), Error> {
+        let (host, target) = (self.host(), marker_ref(id));
+        let marker = self.marker(id).await?.filter(|it| annotation(it, MARKER_OF) == Some(uid));
+        let Some(marker) = marker else { return Ok(()) };
+        let at = Target { resource: &host.resolve(&target.gvk).await?, object: &target };
+        host.delete_in(&at, Propagation::Background, metadata(&marker, "uid")).await.map(drop)
+    }
+}
+
+impl Cluster {
+    fn host(&self) -> &Self {
+        self.host.as_deref().unwrap_or(self)
+    }
+
+    async fn marker(&self, id: &ApplicationId) -> Result<Option<Value>, Error> {
+        self.host().get(&marker_ref(id)).await
+    }
+
+    async fn put_marker(&self, SeenApplication { id, uid, .. }: &SeenApplication) -> Result<(), Error> {
+        let (host, target) = (self.host(), marker_ref(id));
         let owner =
             json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "Application", "name": id.name(), "uid": uid});
         let marker = json!({
@@ -112,30 +154,27 @@ impl Cluster {
         host.apply_in(&Target { resource: &resource, object: &target }, None, MANAGER, true, &marker).await.map(drop)
     }
 
-    /// Internal. Deletes the marker that an Application with this UID has left without an owner.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn delete_marker(&self, id: &ApplicationId, uid: &str) -> Result<(), Error> {
-        let (host, target) = (self.host.as_deref().unwrap_or(self), marker_ref(id));
-        let marker = self.marker(id).await?.filter(|it| annotation(it, MARKER_OF) == Some(uid));
-        let Some(marker) = marker else { return Ok(()) };
-        let at = Target { resource: &host.resolve(&target.gvk).await?, object: &target };
-        host.delete_in(&at, Propagation::Background, metadata(&marker, "uid")).await.map(drop)
-    }
-}
-
-impl Cluster {
-    /// An operator whose role does not cover markers has none.
-    async fn marker(&self, id: &ApplicationId) -> Result<Option<Value>, Error> {
-        match self.host.as_deref().unwrap_or(self).get(&marker_ref(id)).await {
-            Err(error) if error.code() == Some(403) => Ok(None),
-            found => found,
+    /// Whether a deletion that may have been requested with `--cascade=orphan` would destroy data that nobody gave up.
+    async fn needs_explicit_policy(&self, seen: &SeenApplication) -> Result<bool, Error> {
+        let is_decided = seen.application.spec.deletion_policy.is_some() || seen.desired.deletion_step.is_some();
+        if is_decided || self.is_namespace_terminating(&seen.id).await.unwrap_or(false) {
+            return Ok(false);
         }
+        let history = self.release_history(&seen.id).await?;
+        let Some(last) = history.last() else { return Ok(false) };
+        let plan = plan_removal(&RemovalInput {
+            application: &seen.id,
+            package: &last.package.0,
+            inventory: &self.inventory_of(&history).await?,
+            defined: &last.defined(),
+            hooks: &last.hooks(),
+            skip_hooks: false,
+        });
+        Ok(!self.endangered_by(&plan, &[]).await?.is_empty())
     }
 
     async fn is_definition_terminating(&self) -> Result<bool, Error> {
-        let host = self.host.as_deref().unwrap_or(self);
+        let host = self.host();
         let (group, kind) = ("apiextensions.k8s.io".to_owned(), "CustomResourceDefinition".to_owned());
         let gvk = Gvk { group, version: "v1".to_owned(), kind };
         match host.get(&ObjectRef { gvk, namespace: String::new(), name: format!("applications.{GROUP}") }).await {

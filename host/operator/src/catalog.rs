@@ -223,6 +223,14 @@ impl Catalogue {
         Ok((source, digest))
     }
 
+    /// Checks a version of a module against the signatures that its repository requires now.
+    pub(crate) async fn verify_module(&self, id: &VersionId) -> Result<(), Failure> {
+        if self.remote_of(id).await?.repository.verification.is_none() {
+            return Ok(());
+        }
+        self.fetch_module(id, None).await.map(drop)
+    }
+
     async fn remote_of(&self, id: &VersionId) -> Result<Arc<Remote>, Failure> {
         let object = self.0.cluster.catalogue_object(Kind::Repository, id.repository()).await;
         let object = object.map_err(|error| api_failure(&error))?.ok_or_else(|| {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::ModuleSpec;
 use barbless_cluster::{Error, SeenModule};
+use barbless_domain::catalogue::VersionId;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::converge::{DesiredState, Found, Input, ModuleId, Output, Scheduler};
 use barbless_domain::event::{Desired, Failure, Recorded};
@@ -23,6 +24,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::catalog::Catalogue;
 use crate::modules::{ModuleSet, Modules, Running};
 use crate::shared::Shared;
 use purge::purge;
@@ -119,9 +121,10 @@ async fn take_stock(
 
 /// The bundle of a module is read once, with its set.
 struct Bundle {
+    name: String,
     source: Arc<PackageSource>,
     /// Where it was downloaded, which is where its container images are.
-    repository: Option<Arc<dyn Bundles>>,
+    origin: Option<(Catalogue, String)>,
 }
 
 impl Bundles for Bundle {
@@ -129,8 +132,16 @@ impl Bundles for Bundle {
         Box::pin(std::future::ready(Ok(PackageSource::clone(&self.source))))
     }
 
+    fn verify<'a>(&'a self, package: &'a str, version: &'a str) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let Some((catalogue, repository)) = &self.origin else { return Ok(()) };
+            catalogue.verify_module(&VersionId::new(Some(repository), package, version)?).await
+        })
+    }
+
     fn registry(&self, namespace: &str) -> Option<serde_json::Value> {
-        self.repository.as_ref()?.registry(namespace)
+        let (catalogue, repository) = self.origin.as_ref()?;
+        catalogue.bundles(Some(repository), &self.name).registry(namespace)
     }
 }
 
@@ -207,9 +218,9 @@ impl<'a> Conductor<'a> {
         // Any module could run a Pod as an account of the namespace that they share.
         let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
         let origin = self.set.origins.get(id.name());
-        let repository = origin.map(|it| self.shared.catalogue.bundles(Some(&it.repository), id.name()));
-        let mut instance =
-            Instance::new(id.clone(), Arc::new(Bundle { source, repository }), Grants::Configured(trust));
+        let downloaded = origin.map(|it| (self.shared.catalogue.clone(), it.repository.clone()));
+        let bundle = Bundle { name: id.name().to_owned(), source, origin: downloaded };
+        let mut instance = Instance::new(id.clone(), Arc::new(bundle), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
         instance.module_repository = origin.map(|it| it.repository.clone());

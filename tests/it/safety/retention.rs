@@ -1,5 +1,9 @@
 //! A release, its data and its generated values outlive an Application unless a user asks otherwise.
 
+use axum::extract::Request;
+use axum::http::{Method, StatusCode};
+use axum::middleware::{Next, from_fn};
+use axum::response::IntoResponse as _;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
@@ -87,6 +91,64 @@ async fn generated_values_live_as_long_as_a_kept_claim() {
     .await;
     install(&stage).await;
     assert_ne!(data(&stage).await.1, before.1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kept_values_are_not_given_to_another_package() {
+    let stage = Stage::new().await;
+    stage.publish(&stateful("helm.sh/resource-policy: keep"));
+    stage.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let _operator = stage.operator(&[]).await;
+    install(&stage).await;
+    let before = data(&stage).await;
+    stage.delete("web").await;
+
+    stage.install("web", "other", json!({})).await;
+    stage.fails_with("web", "ValuesOfAnotherPackage").await;
+    assert_eq!(stage.object("v1", "Secret", "db").await, Value::Null);
+    stage.delete("web").await;
+    install(&stage).await;
+    assert_eq!(data(&stage).await, before);
+}
+
+/// RBAC forbids all requests for the marker, and a quota forbids only its creation.
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
+    let stage = Stage::new().await;
+    stage.publish(&stateful(""));
+    stage.publish(&plain("stateless", "1.0.0", ""));
+    for forbids_reads in [true, false] {
+        let forbid = move |request: Request, next: Next| async move {
+            let is_marker = request.uri().path().contains("/controllerrevisions/");
+            if is_marker && (forbids_reads || request.method() != Method::GET) {
+                let status = json!({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403});
+                return (StatusCode::FORBIDDEN, axum::Json(status)).into_response();
+            }
+            next.run(request).await
+        };
+        let router = stage.api.seen_by_the_program(stage.api.router().layer(from_fn(forbid)));
+        let operator = stage.operator_on(router, &[]).await;
+        stage.install("cache", "stateless", json!({})).await;
+        stage.ready("cache").await;
+        stage.delete("cache").await;
+
+        install(&stage).await;
+        let before = data(&stage).await;
+        let uid = stage.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["uid"].take();
+        stage.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
+        eventually("a warning that the deletion waits", async || {
+            let events = stage.list("Event", "").await;
+            let is_warning = |it: &Value| it["reason"] == "DeletionCheckFailed" && it["involvedObject"]["uid"] == uid;
+            if events.iter().any(is_warning) { Ok(()) } else { Err(format!("{} other Events", events.len())) }
+        })
+        .await;
+        assert_eq!(data(&stage).await, before);
+
+        stage.change("web", json!({"deletionPolicy": if forbids_reads { "Orphan" } else { "Delete" }})).await;
+        stage.until("web", "gone", Value::is_null).await;
+        assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await.is_object(), forbids_reads);
+        operator.stop().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -37,6 +37,14 @@ pub struct SuspendedRelease {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// Internal. The name of its package.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package: Option<String>,
+    /// Internal. Whether it has outlived its Application.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_left_behind: bool,
     /// Whether it lacks a valid signature.
     #[serde(skip)]
     pub is_forged: bool,
@@ -52,9 +60,15 @@ impl SuspendedRelease {
             hook_values: Record::patches_of(history),
             manifests,
             version: history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1.clone()),
+            package: history.last().map(|it| it.package.0.clone()),
+            is_left_behind: false,
             is_forged: false,
         })
     }
+}
+
+fn may_leave_claims(manifest: &Value) -> bool {
+    manifest["kind"] == CLAIM || ObjectRef::of(manifest).is_ok_and(|it| data_loss::may_own_claims(&it.gvk))
 }
 
 fn owner_reference(owner: &Value, api_version: &Value, kind: &Value) -> Value {
@@ -106,7 +120,7 @@ impl Cluster {
                         .extend(own.take(CLAIM_OWNERS_MAX).map(|it| owner_reference(it, &json!("v1"), &json!(CLAIM))));
                 }
                 // Any PVC may stay, so the Secret does too.
-                None if release.manifests.iter().any(|it| it["kind"] == CLAIM || it["kind"] == "StatefulSet") => {
+                None if release.manifests.iter().any(may_leave_claims) => {
                     return self.write_release_state(application, release, &[]).await.map(|()| true);
                 }
                 None => {}
@@ -124,6 +138,14 @@ impl Cluster {
     /// If the API server refuses or does not answer.
     #[doc(hidden)]
     pub async fn detach_release_state(&self, application: &ApplicationId) -> Result<(), Error> {
+        match (self.remove_state_owners(application).await, &self.host) {
+            // The application's ServiceAccount may have been deleted together with it.
+            (Err(error), Some(host)) if error.code() == Some(403) => host.remove_state_owners(application).await,
+            (detached, _) => detached,
+        }
+    }
+
+    async fn remove_state_owners(&self, application: &ApplicationId) -> Result<(), Error> {
         match self.suspended_release(application).await?.filter(|it| !it.is_forged) {
             Some(release) => self.write_release_state(application, &release, &[]).await,
             None => Ok(()),
@@ -160,27 +182,25 @@ impl Cluster {
     pub async fn suspended_release(&self, application: &ApplicationId) -> Result<Option<SuspendedRelease>, Error> {
         let target = secret_ref(application);
         let Some(secret) = self.get(&target).await? else { return Ok(None) };
-        if !self.has_live_owner(application, &secret).await? {
-            return Ok(None);
+        let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
+        let is_left_behind =
+            owners.is_empty() || !self.get(&reference(application)).await?.as_ref().is_some_and(is_owner);
+        if is_left_behind && !owners.is_empty() {
+            let has_claim = owners.iter().any(|it| it["kind"] == CLAIM)
+                && self.claims_in(application.namespace()).await?.is_none_or(|claims| claims.iter().any(is_owner));
+            if !has_claim {
+                return Ok(None);
+            }
         }
         let (content, signature) = (&secret["data"][KEY], annotation(&secret, SIGNATURE).unwrap_or_default());
         let is_forged = self.record_key.get().is_some_and(|key| !key.verifies(application, content, signature));
-        chart_files::decode(content).map(|release| Some(SuspendedRelease { is_forged, ..release })).ok_or_else(|| {
-            Error::Malformed {
+        chart_files::decode(content)
+            .map(|release| Some(SuspendedRelease { is_forged, is_left_behind, ..release }))
+            .ok_or_else(|| Error::Malformed {
                 object: target.to_string(),
                 why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
-            }
-        })
-    }
-
-    async fn has_live_owner(&self, application: &ApplicationId, secret: &Value) -> Result<bool, Error> {
-        let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
-        let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
-        if owners.is_empty() || self.get(&reference(application)).await?.as_ref().is_some_and(is_owner) {
-            return Ok(true);
-        }
-        Ok(owners.iter().any(|it| it["kind"] == CLAIM)
-            && self.claims_in(application.namespace()).await?.is_none_or(|claims| claims.iter().any(is_owner)))
+            })
     }
 
     pub(super) async fn sign_suspended_release(

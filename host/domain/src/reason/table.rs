@@ -494,7 +494,8 @@ pub const AREAS: &[Area] = &[
             .except("2 for a file given to `barbless health`"),
         row("Cancelled", Failed, "The release operation was cancelled."),
         row("DeletionCheckFailed", Failed,
-            "A removal is waiting because Barbless cannot determine what it would delete."),
+            "A removal is waiting because Barbless cannot determine what it would delete, or whether it keeps the release.")
+            .fix("Check the operator's RBAC permissions. For a deleted Application, you can also set `spec.deletionPolicy`."),
         row("DependencyCycle", Usage, "Modules, packages or the objects of a release depend on each other in a cycle.")
             .fix("Remove one of the dependencies in the message.").except("1 for the objects of a release"),
         row("DuplicateObject", Failed, "A CRD in `crds/` is defined a second time.").fix("Keep one copy."),
@@ -546,6 +547,9 @@ pub const AREAS: &[Area] = &[
         row("UnsafeDefinition", Failed,
             "Upgrading a CRD would change its group, names or scope, or drop a stored or served version.")
             .fix("Migrate the stored objects and upgrade the CRD manually."),
+        row("ValuesOfAnotherPackage", Failed,
+            "A deleted application of the same name, but of another package, has left its generated values.")
+            .fix("Use that package or another name. If no PVC needs the values, delete the Secret in the message."),
     ] },
     Area { title: "Requests to the API server", reasons: &[
         row("ApiError", Failed, "The API server rejected a request without giving a reason."),

@@ -81,6 +81,16 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
         .hint("set the version and the settings of that revision instead, which keeps the current values")
 }
 
+/// Internal. The failure of an application whose name a deleted application of another package still holds.
+#[doc(hidden)]
+#[must_use]
+pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
+    let secret = format!("sh.helm.release.v1.{}.suspended", id.name());
+    let message = format!("Secret {secret} has the generated values of a deleted application of package '{package}'");
+    Failure::new("ValuesOfAnotherPackage", message)
+        .hint("use that package or another name; or delete the Secret, if no PVC needs its passwords any more")
+}
+
 /// The failure of a render that would overwrite these `SECRET/KEY` entries although no record has their values.
 #[must_use]
 pub fn values_lost(entries: &[String], import_was_tried: bool) -> Failure {

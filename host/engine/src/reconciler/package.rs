@@ -9,8 +9,8 @@ use barbless_domain::grant::{self, Scope};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::{Package, PackageType, Problem};
-use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::adoption::with_helm_values;
+use barbless_domain::release::{ReleaseStatus, rendering};
 use barbless_domain::requirement::Platform;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
 use barbless_sandbox::{Verdict, World};
@@ -57,7 +57,12 @@ pub(super) async fn load(context: &Arc<Context>, version: &str) -> Result<Loaded
     let mut loaded = link(context, compiled, loan).await?;
     // The package is good; that the API server does not answer passes.
     let history = records::history(context).await.map_err(transient)?;
-    let suspended = records::suspended_without_records(context, &history).await.map_err(transient)?;
+    let mut suspended = records::suspended_without_records(context, &history).await.map_err(transient)?;
+    let name = &loaded.package.manifest.name;
+    let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));
+    if let Some(other) = foreign.and_then(|it| it.package).filter(|_| !context.instance.intent().is_uninstalling()) {
+        return Err(transient(rendering::values_of_another_package(&context.instance.id, &other)).into());
+    }
     policy::admit(context, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
     permission_approval::check(context, &loaded.package).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);

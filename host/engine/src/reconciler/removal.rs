@@ -146,10 +146,8 @@ pub(super) async fn remove_finalizer(context: &Context, intent: &Intent) -> Resu
     let (cluster, id) = (&context.services.cluster, &context.instance.id);
     if intent.retention.is_some() {
         match Box::pin(cluster.detach_release_state(id)).await {
-            // The namespace is terminating, or the application's ServiceAccount is gone.
-            Err(error) if error.code() == Some(403) => {
-                tracing::warn!(application = %id, error = error.chain(), "cannot keep the state of a suspension")
-            }
+            // The Secret goes with the namespace in any case.
+            Err(_) if terminating::applies(context).await => {}
             detached => detached.map_err(cluster_failure)?,
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
+use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions};
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
@@ -64,6 +65,8 @@ pub struct SpecObserver {
     options: ApplicationOptions,
     /// Set while it is unknown whether the deletion of this object keeps its release.
     undecided: Option<SeenApplication>,
+    /// The last warning about that.
+    reported: Option<String>,
     sources: Vec<SettingsSource>,
     /// The last merge of the current spec, if it succeeded. It outlasts an outage of the API server.
     merged: Option<Value>,
@@ -73,8 +76,8 @@ pub struct SpecObserver {
 
 impl SpecObserver {
     pub fn new(handle: Handle) -> Self {
-        let (desired, options, undecided, sources, merged, changes, retry_at) = Default::default();
-        Self { handle, desired, options, undecided, sources, merged, changes, retry_at }
+        let (desired, options, undecided, reported, sources, merged, changes, retry_at) = Default::default();
+        Self { handle, desired, options, undecided, reported, sources, merged, changes, retry_at }
     }
 
     pub async fn observe(&mut self, seen: &SeenApplication) {
@@ -119,7 +122,14 @@ impl SpecObserver {
             match Box::pin(context.services.cluster.retention(seen)).await {
                 Ok(retention) => (self.options.retention, self.undecided) = (retention, None),
                 Err(error) => {
-                    tracing::warn!(application = %seen.id, error = error.chain(), "the deletion waits: cannot tell whether it keeps the release");
+                    let message = format!(
+                        "the deletion waits because it is unknown whether it keeps the release: {}; if that lasts, set \
+                         spec.deletionPolicy to Delete or Orphan",
+                        error.chain()
+                    );
+                    if self.reported.replace(message.clone()).as_ref() != Some(&message) {
+                        super::report::warn(&context, Failure::new(DELETION_CHECK_FAILED, message)).await;
+                    }
                     self.retry_at = Some(Instant::now() + RETRY);
                     return;
                 }

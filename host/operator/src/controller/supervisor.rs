@@ -118,8 +118,8 @@ impl Supervisor {
         }
         if !seen.desired.deleting {
             match Box::pin(cluster.ensure_marker(&seen)).await {
-                Err(error) if matches!(error.code(), Some(403 | 422)) => {
-                    tracing::warn!(application = %id, error = error.chain(), "--cascade=orphan may go unnoticed; use spec.deletionPolicy");
+                Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
+                    tracing::warn!(application = %id, error = error.chain(), "--cascade=orphan cannot be recognized; set spec.deletionPolicy");
                 }
                 marked => marked?,
             }
