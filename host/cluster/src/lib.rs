@@ -47,6 +47,8 @@ mod write_recovery;
 mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
+#[doc(inline)]
+pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
 pub use diagnosis::LeaseHolder;
@@ -63,7 +65,7 @@ pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure, WriteCheck};
 #[doc(hidden)]
 pub use policy::stored_exemptions;
-pub use preview::{Foreseen, ForeseenOperation, PlannedChange, Role, SettledField, harmless};
+pub use preview::{ForeseenOperation, harmless};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,

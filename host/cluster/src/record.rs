@@ -11,6 +11,7 @@ use std::time::Duration;
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision};
+use barbless_domain::release::revisions::StoredRevision;
 use barbless_domain::release::{
     HelmHook, HookEvent, InventoryItem, MAINTENANCE_LABEL, Plan, ReleaseIdentity, ReleaseObject, ReleaseStatus,
     Rendered, defined_by, sort_hooks,
@@ -226,6 +227,22 @@ impl Record {
     #[must_use]
     pub fn revision(&self) -> Revision {
         Revision { number: self.revision, status: self.status, owner: self.owner.clone(), begun: self.last_deployed }
+    }
+
+    /// Internal. What decisions about rollbacks and maintenance need.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stored(&self) -> StoredRevision<'_> {
+        StoredRevision {
+            number: self.revision,
+            status: self.status,
+            version: &self.package.1,
+            digest: &self.digest,
+            maintenance: self.maintenance,
+            rollback_of: self.rollback_of,
+            set_aside: self.set_aside.as_deref(),
+            is_authentic: self.is_authentic(),
+        }
     }
 
     /// Notes how a hook ended. It is written with the next write: of the next hook, or of the end.

@@ -16,6 +16,7 @@ use crate::grant::needs::{self, MissingPermission};
 use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::ObjectRef;
+use crate::input::Intent;
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
 #[cfg(test)]
@@ -158,6 +159,50 @@ pub fn admit(
     })?;
     let deletion = check_deletion(&plan, rule, at_risk)?;
     Ok(AdmittedPlan { plan, authorization, deletion })
+}
+
+/// A purge of `orphanResources` that may be executed.
+#[derive(Debug)]
+pub struct AdmittedPurge(Vec<(String, String)>);
+
+impl AdmittedPurge {
+    /// Each kind with `GROUP/VERSION`, or with `VERSION` for every group that serves it.
+    #[must_use]
+    pub fn kinds(&self) -> &[(String, String)] {
+        &self.0
+    }
+}
+
+/// Admits the purge of the kinds that the values list. `None` if nothing is to be purged. Orphans can be PVCs and no plan
+/// names them, so only an explicit removal purges them.
+///
+/// # Errors
+/// Why the list cannot be trusted. Nothing is purged then, and the removal goes on.
+pub fn admit_purge(
+    intent: &Intent,
+    values: &Value,
+    are_settings_valid: bool,
+) -> Result<Option<AdmittedPurge>, Failure> {
+    if !intent.is_removal_explicit {
+        return Ok(None);
+    }
+    let skipped = |reason: &str, why: &dyn std::fmt::Display| {
+        Failure::new(reason, format!("orphan resources are not deleted: {why}"))
+    };
+    let kinds = crate::values::orphan_kinds(values).map_err(|problem| skipped(&problem.reason, &problem))?;
+    if kinds.is_empty() {
+        return Ok(None);
+    }
+    // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
+    let wanted = &intent.desired.settings;
+    if !are_settings_valid && (wanted.is_null() || wanted.get("orphanResources").is_some()) {
+        return Err(skipped("SettingsInvalid", &"the settings are invalid or missing"));
+    }
+    let kinds = kinds.into_iter().map(|orphan| match orphan.group {
+        Some(group) => (orphan.kind, format!("{group}/{}", orphan.version)),
+        None => (orphan.kind, orphan.version),
+    });
+    Ok(Some(AdmittedPurge(kinds.collect())))
 }
 
 /// The part of [`admit`] that does not depend on live data. A render uses it to fail early.

@@ -24,6 +24,8 @@ mod digest;
 mod directives;
 mod execution;
 mod failures;
+#[doc(hidden)]
+pub mod forecast;
 mod graph;
 mod helm;
 pub mod history;
@@ -33,6 +35,8 @@ mod order;
 mod output;
 mod removal;
 pub mod rendering;
+#[doc(hidden)]
+pub mod revisions;
 #[doc(hidden)]
 pub mod schema_fields;
 pub mod stale;

@@ -46,7 +46,6 @@ pub mod jq;
 pub mod library;
 mod log;
 mod lookup;
-mod maintenance;
 mod manifests;
 pub(crate) mod package;
 pub mod permission_approval;
@@ -591,7 +590,7 @@ async fn act(context: Arc<Context>, effect: Effect, stop: Stop) -> Answer {
         Effect::Uninstall { skip_hooks, .. } => {
             boxed(async move { done(removal::uninstall(&context, &intent, skip_hooks, &stop.token).await) })
         }
-        Effect::Purge { .. } => boxed(async move { done(release::purge(&context).await) }),
+        Effect::Purge { .. } => boxed(async move { done(release::purge(&context, &intent).await) }),
         Effect::Undeploy { .. } => boxed(async move { done(package::undeploy(&context).await) }),
         Effect::PersistDeletion { step, .. } => {
             boxed(async move { done(report::persist_deletion(&context, step).await) })

@@ -119,3 +119,15 @@ fn an_approval_covers_exactly_the_reviewed_loss() {
     assert!(check(2, "v1: .spec.size", &deletion.id).is_err());
     assert!(check(1, "v1: .spec.replicas", &deletion.id).is_err());
 }
+
+#[test]
+fn orphans_are_purged_only_by_an_explicit_removal_with_a_trusted_list() {
+    let values = json!({"orphanResources": [{"kind": "PersistentVolumeClaim", "version": "v1"}]});
+    let kinds = |is_removal_explicit, are_settings_valid| {
+        let admitted = admit_purge(&Intent { is_removal_explicit, ..Intent::default() }, &values, are_settings_valid);
+        admitted.map(|it| it.map(|it| it.kinds().to_vec())).map_err(|it| it.reason)
+    };
+    assert_eq!(kinds(true, true), Ok(Some(vec![("PersistentVolumeClaim".to_owned(), "v1".to_owned())])));
+    assert_eq!(kinds(false, true), Ok(None));
+    assert_eq!(kinds(true, false), Err("SettingsInvalid".to_owned()));
+}

@@ -7,10 +7,13 @@ use crate::request::TAKE_OVER_ALLOW_CHANGES;
 mod changes;
 mod pins;
 mod values;
+mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
 pub use values::{with_helm_values, without_helm_values};
+#[doc(hidden)]
+pub use verdict::Adoption;
 
 /// Internal. Stops a take-over of objects that have Helm's marks while Helm's records are not in the namespace. The values
 /// of that release are unknown, so the chart's defaults and new passwords would replace them.

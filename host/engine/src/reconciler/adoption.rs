@@ -1,96 +1,34 @@
 //! Checks with dry runs that adopting a Helm release disturbs nothing.
 
-use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless, helm_marks};
+use barbless_cluster::{Cluster, Record, harmless, helm_marks};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::input::Intent;
-use barbless_domain::package::Package;
-use barbless_domain::release::conflict::{self, Rule};
-use barbless_domain::release::{Plan, ReleaseStatus, adoption};
-use barbless_domain::request::{FIELD_CONFLICTS, TAKE_OVER_ALLOW_CHANGES};
-use serde_json::Value;
+use barbless_domain::release::adoption::Adoption;
+use barbless_domain::release::{Plan, ReleaseStatus, adoption, conflict};
 
-use super::Context;
 use super::release::cluster_failure;
 
-/// Differences listed in a failure. The message has to fit into a condition.
-const LISTED_MAX: usize = 20;
-
-/// An adoption that has not succeeded yet.
-pub(super) struct Adoption<'a> {
-    /// Helm's current revision.
-    pub(super) helm: &'a Record,
-    allows_changes: bool,
-    rules: Vec<Rule>,
+/// The adoption that the next apply would be, if it is one.
+pub(super) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adoption<'a>> {
+    Record::awaiting_adoption(history).map(|helm| Adoption {
+        chart: &helm.package,
+        is_deployed: helm.status == ReleaseStatus::Deployed,
+        objects: &helm.objects,
+        allows_changes: intent.options.adoption_allows_changes,
+    })
 }
 
-impl<'a> Adoption<'a> {
-    /// The adoption that the next apply would be, if it is one.
-    pub(super) fn pending(intent: &Intent, history: &'a [Record]) -> Result<Option<Self>, Failure> {
-        let Some(helm) = Record::awaiting_adoption(history) else { return Ok(None) };
-        let rules = conflict::read(&intent.desired.field_conflicts)?;
-        Ok(Some(Self { helm, allows_changes: intent.options.adoption_allows_changes, rules }))
-    }
-
-    /// Whether only the owner of the release changes. Upgrade hooks then have no reason to run.
-    pub(super) fn skips_hooks(&self, package: &Package) -> bool {
-        !self.allows_changes
-            && self.helm.status == ReleaseStatus::Deployed
-            && self.helm.package.1.trim_start_matches('v') == package.manifest.version.to_string()
-    }
-
-    /// Fails if the plan would stop halfway, or would be disruptive without the user's consent.
-    pub(super) async fn check(&self, context: &Context, plan: &Plan) -> Result<(), Failure> {
-        let dry_run = Cluster::new(harmless(context.services.cluster.client().clone()));
-        let foreseen = dry_run.foresee_release(plan, &self.rules, true).await.map_err(cluster_failure)?;
-        let (mut lines, mut hints) = (Vec::new(), Vec::new());
-        for object in &foreseen {
-            let (differences, hint) = match obstacle(object) {
-                Some((difference, hint)) => (vec![difference], hint),
-                None if self.allows_changes => continue,
-                None => (self.disruptions(plan, object), self.disruption_hint()),
-            };
-            if !differences.is_empty() && !hints.contains(&hint) {
-                hints.push(hint);
-            }
-            lines.extend(differences.iter().map(|difference| format!("  {}: {difference}", object.target)));
-        }
-        if lines.is_empty() {
-            return Ok(());
-        }
-        if lines.len() > LISTED_MAX {
-            let more = lines.split_off(LISTED_MAX).len();
-            lines.push(format!("  and {more} more"));
-        }
-        let message =
-            format!("Helm release '{}' cannot be adopted unchanged:\n{}", plan.application.name(), lines.join("\n"));
-        Err(Failure::new("AdoptionBlocked", message).hint(hints.join("; ")))
-    }
-
-    fn disruptions(&self, plan: &Plan, object: &Foreseen) -> Vec<String> {
-        let Foreseen { target, role, outlook, before, after, .. } = object;
-        match (outlook, before, after) {
-            // A finished hook is replaced whenever it runs again.
-            _ if matches!(role, Role::Hook(_)) && matches!(target.gvk.kind.as_str(), "Job" | "Pod") => Vec::new(),
-            (PlannedChange::Deleted, ..) => vec!["would be deleted".to_owned()],
-            (PlannedChange::Recreated(why), ..) => vec![format!("would be recreated: {why}")],
-            (PlannedChange::Applied, Some(live), Some(after)) => {
-                let Some(wanted) = plan.objects().find(|it| it.target == *target) else { return Vec::new() };
-                let of_helm = self.helm.objects.iter().rfind(|it| it.target == *target);
-                adoption::disruptive_changes(wanted, of_helm.map_or(&Value::Null, |it| &it.object), live, after)
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    fn disruption_hint(&self) -> String {
-        let (chart, version) = &self.helm.package;
-        format!(
-            "adopt with the installed chart ({chart} {version}) and change settings afterwards, and give generated \
-             passwords and certificates their current values in spec.settings; or accept these changes with the annotation \
-             {TAKE_OVER_ALLOW_CHANGES}: \"true\""
-        )
-    }
+/// Tries the plan with dry runs, and lets the adoption judge the result.
+pub(super) async fn check(
+    cluster: &Cluster,
+    intent: &Intent,
+    adoption: &Adoption<'_>,
+    plan: &Plan,
+) -> Result<(), Failure> {
+    let rules = conflict::read(&intent.desired.field_conflicts)?;
+    let dry_run = Cluster::new(harmless(cluster.client().clone()));
+    adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
 }
 
 /// Stops a take-over of objects that Helm installed, when no record of Helm's was found.
@@ -107,44 +45,4 @@ pub(super) async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &
         }
     }
     adoption::check_unrecorded(&marked, intent.options.adoption_allows_changes)
-}
-
-/// Why an object cannot be applied at all, and the remedy. Messages of the API server are left out: they quote values.
-fn obstacle(object: &Foreseen) -> Option<(String, String)> {
-    let (difference, hint) = match &object.outlook {
-        PlannedChange::Conflict => {
-            let open = object.fields.iter().filter(|it| it.settlement.is_none());
-            let fields: Vec<_> = open.map(|it| format!("{} was changed by {:?}", it.field, it.manager)).collect();
-            let hint = format!(
-                "put the live values into spec.settings, or take or yield the fields with the annotation {FIELD_CONFLICTS}"
-            );
-            return Some((fields.join(", "), hint));
-        }
-        PlannedChange::Refused { reason, message } => match reason.as_str() {
-            "ObjectNotOwned" => (message.clone(), "delete the object, or remove it from the release"),
-            "UnsafeDefinition" => (message.clone(), "use a chart whose CRD has all installed versions"),
-            // A new object may depend on another new one, which a dry run does not create.
-            _ if object.before.is_none() => return None,
-            "ImmutableField" => (
-                format!("an immutable field would change; the differences are in {}", changed_fields(object)),
-                "use the chart version and values that Helm installed, or delete the object so that it is recreated",
-            ),
-            _ => (
-                format!(
-                    "the API server rejects the change ({reason}); the differences are in {}",
-                    changed_fields(object)
-                ),
-                "check spec.settings, and that the operator may patch the object",
-            ),
-        },
-        _ => return None,
-    };
-    Some((difference, hint.to_owned()))
-}
-
-fn changed_fields(object: &Foreseen) -> String {
-    let fields =
-        object.before.iter().zip(&object.after).flat_map(|(live, wanted)| adoption::changed_fields(live, wanted));
-    let fields: Vec<_> = fields.take(LISTED_MAX).collect();
-    if fields.is_empty() { "metadata or removed fields".to_owned() } else { fields.join(", ") }
 }

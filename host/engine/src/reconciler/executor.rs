@@ -1,8 +1,11 @@
-//! The only place where the engine writes or deletes the objects of a release. Each function takes an [`AdmittedPlan`].
+//! The only place where the engine writes or deletes the objects of a release. Each function takes what the gate has admitted.
 
-use barbless_cluster::{AfterRemoval, Cluster, DeployError, Error, NewRevision, Record, ReleaseError, ReleaseOptions};
+use barbless_cluster::{
+    AfterRemoval, Cluster, DeployError, Error, NewRevision, PurgeReport, Record, ReleaseError, ReleaseOptions,
+};
 use barbless_domain::drift::ObjectEdit;
-use barbless_domain::gate::AdmittedPlan;
+use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
 
@@ -58,4 +61,9 @@ pub(super) async fn remove_objects(
     options: &ReleaseOptions,
 ) -> Result<(), ReleaseError> {
     cluster.uninstall(admitted.plan(), options).await.map(drop)
+}
+
+/// Deletes the application's objects of the admitted kinds.
+pub(super) async fn purge(cluster: &Cluster, application: &ApplicationId, admitted: &AdmittedPurge) -> PurgeReport {
+    cluster.purge_orphans(application, admitted.kinds()).await
 }

@@ -69,9 +69,9 @@ pub(super) async fn load(
     Ok(state)
 }
 
-/// Refuses a rollback that would bring back a rotated value. It may have leaked, and the database has the new one.
-pub(super) fn check_rollback(history: &[Record], revision: u32) -> Result<(), Failure> {
-    let Some(target) = history.iter().find(|it| it.revision == revision) else { return Ok(()) };
+/// The `SECRET/KEY` entries of a revision whose values were rotated since.
+pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
+    let Some(target) = history.iter().find(|it| it.revision == revision) else { return Vec::new() };
     let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
     let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
         identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
@@ -81,8 +81,7 @@ pub(super) fn check_rollback(history: &[Record], revision: u32) -> Result<(), Fa
     let restored: BTreeSet<String> = secrets
         .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))
         .collect();
-    let rotated = Vec::from_iter(current.rotated_since(&earlier).filter(|key| restored.contains(*key)));
-    if rotated.is_empty() { Ok(()) } else { Err(rendering::rotated_since(revision, &rotated)) }
+    current.rotated_since(&earlier).filter(|key| restored.contains(*key)).map(str::to_owned).collect()
 }
 
 fn recorded_manifests(history: &[Record], state: &ReleaseState) -> Vec<Value> {

@@ -20,21 +20,20 @@ use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     self, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict,
-    data_loss, history, schema_fields,
+    data_loss, history, revisions, schema_fields,
 };
-use barbless_domain::values::{self, Patches};
+use barbless_domain::values::Patches;
 use barbless_health::readiness;
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::adoption::{self, Adoption};
 use super::gate::{self, PlanOrigin, Proposal};
 use super::instance::Instance;
 use super::manifests::ReleaseRenderer;
 use super::render::default_release_name;
-use super::{Context, executor, generated, health, maintenance, permissions, policy, records, terminating};
+use super::{Context, adoption, executor, generated, health, permissions, policy, records, terminating};
 use crate::progress::Notice;
 
 /// Field manager of everything that is rendered.
@@ -138,14 +137,14 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         .unwrap_or_else(|| ReleaseIdentity::new(default_release_name(&package.package, id.namespace(), id.name())));
     super::package::follow_helm_values(context, &identity.helm_values).await?;
     let intent = context.instance.intent();
-    let adoption = Adoption::pending(&intent, &history)?;
+    let adoption = adoption::pending(&intent, &history);
     let state = generated::load(context, &history, suspended, &mut identity).await?;
     let renderer = ReleaseRenderer { context, package: &package, history: &history, identity: &identity, action };
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
             let (made, reseeded) = (Box::pin(renderer.manifests(&state)).await?, Box::pin(renderer.reseeded()).await?);
-            identity.pinned_annotations = pin_annotations(&adoption.helm.objects, &made.objects, &reseeded.objects);
+            identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
             made
         }
         None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
@@ -189,7 +188,7 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
     let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
     release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
     if let Some(adoption) = adoption {
-        Box::pin(adoption.check(context, &plan)).await?;
+        Box::pin(adoption::check(cluster, &intent, &adoption, &plan)).await?;
     } else if take_over && deployed.is_none() {
         Box::pin(adoption::check_unrecorded(cluster, &intent, &plan)).await?;
     }
@@ -199,9 +198,10 @@ pub(super) async fn planned(context: &Arc<Context>, maintenance: bool, take_over
         }
         _ => Vec::new(),
     };
+    let stored = Vec::from_iter(history.iter().map(Record::stored));
     Ok(Planned {
-        restoring_rules: maintenance::restoring_rules(&history, &plan, maintenance),
-        released: maintenance::released(&history, &plan, &unlabelled, maintenance),
+        restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
+        released: revisions::released(&stored, &plan, &unlabelled, maintenance),
         several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
         plan,
         proposal,
@@ -413,7 +413,8 @@ async fn prepare_rollback<'a>(
     let (package, version) = target.package.clone();
     let proposal =
         Box::pin(propose(context, PlanOrigin { package, version, requested, grant }, input, Vec::new())).await?;
-    let restoring_rules = maintenance::restoring_rules(history, &proposal.plan, maintenance);
+    let restoring_rules =
+        revisions::restoring_rules(&Vec::from_iter(history.iter().map(Record::stored)), &proposal.plan, maintenance);
     Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })
 }
 
@@ -443,9 +444,6 @@ pub(super) async fn roll_back(
     let plan = &proposal.plan;
     let data = Box::pin(gate::data_at_risk(context, intent, plan, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(proposal.admit(context, data)).await?;
-    // If the version goes back too, there is nothing to hold against, and a later upgrade must not be taken for that.
-    let is_wanted = intent.desired.version == target.package.1;
-    let follows_version = is_wanted && (last.package.1 != target.package.1 || last.rollback_of == Some(revision));
     let revision = NewRevision {
         plan,
         action: history::Action::Rollback,
@@ -455,8 +453,7 @@ pub(super) async fn roll_back(
         owner: &context.services.owner,
         now: Timestamp::now(),
         rollback_of: Some(revision),
-        // As long as just that is rendered, the rollback holds.
-        set_aside: last.set_aside.as_deref().or((!follows_version).then_some(&last.digest)),
+        set_aside: revisions::set_aside(&last.stored(), &target.stored(), &intent.desired.version),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
@@ -607,47 +604,23 @@ pub(super) async fn missing(context: &Arc<Context>) -> Result<u32, Failure> {
 }
 
 /// Deletes the orphans that the values of the package list.
-pub(super) async fn purge(context: &Arc<Context>) -> Result<(), Failure> {
-    // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
-    let list_is_unknown = {
-        let data = context.instance.data();
-        let wanted = &data.intent.desired.settings;
-        data.valid_values().is_none() && (wanted.is_null() || wanted.get("orphanResources").is_some())
-    };
-    if list_is_unknown {
-        tracing::warn!(application = %context.instance.id, "orphan resources are not deleted: the settings are invalid or missing");
-        return Ok(());
-    }
-    let (document, _) = context.instance.documents();
-    let kinds = match values::orphan_kinds(&document) {
-        Ok(kinds) => kinds,
-        Err(problem) => {
-            // A list that cannot be read keeps no application alive.
-            let message = format!("orphan resources are not deleted: {problem}");
-            super::report::warn(context, Failure::new(&problem.reason, &message)).await;
-            context.notice(Notice::Progress { text: message });
+pub(super) async fn purge(context: &Arc<Context>, intent: &Intent) -> Result<(), Failure> {
+    let are_settings_valid = context.instance.data().valid_values().is_some();
+    let admitted = match barbless_domain::gate::admit_purge(intent, &context.instance.documents().0, are_settings_valid)
+    {
+        Ok(Some(admitted)) if !terminating::applies(context).await => admitted,
+        Ok(_) => return Ok(()),
+        Err(failure) => {
+            context.notice(Notice::Progress { text: failure.message.clone() });
+            super::report::warn(context, failure).await;
             return Ok(());
         }
     };
-    if kinds.is_empty() || terminating::applies(context).await {
-        return Ok(());
-    }
-    // A version without a group means every group that serves the kind at that version.
-    let kinds: Vec<(String, String)> = kinds
-        .into_iter()
-        .map(|orphan| match orphan.group {
-            Some(group) => (orphan.kind, format!("{group}/{}", orphan.version)),
-            None => (orphan.kind, orphan.version),
-        })
-        .collect();
-    let report = context.services.cluster.purge_orphans(&context.instance.id, &kinds).await;
+    let report = executor::purge(&context.services.cluster, &context.instance.id, &admitted).await;
     for line in report.lines() {
         context.notice(Notice::Progress { text: line });
     }
-    match report.failure() {
-        None => Ok(()),
-        Some(failure) => Err(failure),
-    }
+    report.failure().map_or(Ok(()), Err)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]

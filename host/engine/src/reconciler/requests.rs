@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::Record;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::input::Intent;
-use barbless_domain::release::{ReleaseStatus, history};
+use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::request::ROLLBACK_TO;
 use tokio_util::sync::CancellationToken;
 
@@ -16,10 +17,9 @@ use super::release::{self, cluster_failure};
 pub(super) async fn pin_rollback(context: &Context) -> Result<Answer, Failure> {
     let id = &context.instance.id;
     let history = context.services.cluster.release_history(id).await.map_err(cluster_failure)?;
-    let known: Vec<history::Revision> = history.iter().map(barbless_cluster::Record::revision).collect();
-    let revision = match history::rollback_target(&known, 0) {
+    let revision = match revisions::rollback_target(&Vec::from_iter(history.iter().map(Record::stored)), 0) {
         Ok(revision) => revision,
-        Err(error) => return Ok(Answer::Refused(Failure::new(error.reason(), error.to_string()).hint(error.hint()))),
+        Err(failure) => return Ok(Answer::Refused(failure)),
     };
     let written = context.services.cluster.replace_annotation(id, ROLLBACK_TO, "0", Some(&revision.to_string())).await;
     // If the request is another one by now, the application is told of that one.
@@ -38,21 +38,16 @@ pub(super) async fn roll_back(
         Ok(history) => history,
         Err(failure) => return Answer::Failed(failure),
     };
-    let known: Vec<history::Revision> = history.iter().map(barbless_cluster::Record::revision).collect();
-    if let Err(error) = history::rollback_target(&known, revision) {
-        return Answer::Refused(Failure::new(error.reason(), error.to_string()).hint(error.hint()));
-    }
-    // An earlier process did it and ended before it could say so.
-    let done =
-        |last: &barbless_cluster::Record| last.status == ReleaseStatus::Deployed && last.rollback_of == Some(revision);
-    if history.last().is_some_and(done) {
-        return Answer::Done;
-    }
-    if history.iter().any(|it| it.revision == revision && !it.is_authentic()) {
-        return Answer::Refused(super::records::not_authentic(context, &format!("v{revision}")));
-    }
-    if let Err(failure) = super::generated::check_rollback(&history, revision) {
-        return Answer::Refused(failure);
+    let rotated = super::generated::rotated_since(&history, revision);
+    let (stored, rotated) =
+        (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
+    match revisions::check_rollback(&stored, revision, &rotated) {
+        Ok(RollbackVerdict::Proceed) => {}
+        Ok(RollbackVerdict::AlreadyDone) => return Answer::Done,
+        Ok(RollbackVerdict::NotAuthentic) => {
+            return Answer::Refused(super::records::not_authentic(context, &format!("v{revision}")));
+        }
+        Err(failure) => return Answer::Refused(failure),
     }
     Box::pin(release::roll_back(context, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
 }

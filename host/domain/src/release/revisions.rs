@@ -1,0 +1,154 @@
+//! Internal. What the stored revisions imply for a rollback and for maintenance, so that a restart or a retry loses nothing.
+
+use super::conflict::{self, Rule};
+use super::history::{self, Revision};
+use super::{Plan, ReleaseStatus};
+use crate::event::{Failure, Released};
+
+/// A release record without its objects.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredRevision<'a> {
+    /// Its number.
+    pub number: u32,
+    /// Its status.
+    pub status: ReleaseStatus,
+    /// The package version.
+    pub version: &'a str,
+    /// The digest of its objects.
+    pub digest: &'a str,
+    /// Whether its objects have the maintenance label.
+    pub maintenance: bool,
+    /// The revision that it rolled back to.
+    pub rollback_of: Option<u32>,
+    /// The digest of the render that its rollback replaced.
+    pub set_aside: Option<&'a str>,
+    /// Whether it has a valid signature, or needs none.
+    pub is_authentic: bool,
+}
+
+impl StoredRevision<'_> {
+    fn is_deployed(&self) -> bool {
+        self.status == ReleaseStatus::Deployed
+    }
+}
+
+/// What becomes of a request for a rollback to an existing revision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RollbackVerdict {
+    /// Its plan goes to the gate.
+    Proceed,
+    /// An earlier process did it, and ended before it cleared the request.
+    AlreadyDone,
+    /// The target is not signed by this operator.
+    NotAuthentic,
+}
+
+/// The number of the revision that a request names. 0 is the one before the last.
+///
+/// # Errors
+/// If there is no such revision.
+pub fn rollback_target(history: &[StoredRevision<'_>], wanted: u32) -> Result<u32, Failure> {
+    let known = history.iter().map(|it| Revision { number: it.number, status: it.status, owner: None, begun: None });
+    history::rollback_target(&Vec::from_iter(known), wanted)
+        .map_err(|error| Failure::new(error.reason(), error.to_string()).hint(error.hint()))
+}
+
+/// Decides on a request for a rollback. `rotated` has the `SECRET/KEY` entries of the target that were rotated since.
+///
+/// # Errors
+/// If there is no such revision, or it would bring back a rotated value, which may have leaked.
+pub fn check_rollback(
+    history: &[StoredRevision<'_>],
+    target: u32,
+    rotated: &[&str],
+) -> Result<RollbackVerdict, Failure> {
+    rollback_target(history, target)?;
+    if history.last().is_some_and(|last| last.is_deployed() && last.rollback_of == Some(target)) {
+        Ok(RollbackVerdict::AlreadyDone)
+    } else if history.iter().any(|it| it.number == target && !it.is_authentic) {
+        Ok(RollbackVerdict::NotAuthentic)
+    } else if rotated.is_empty() {
+        Ok(RollbackVerdict::Proceed)
+    } else {
+        Err(super::rendering::rotated_since(target, rotated))
+    }
+}
+
+/// The digest that a rollback holds against: it stays in place while the package renders exactly that.
+#[must_use]
+pub fn set_aside<'a>(last: &StoredRevision<'a>, target: &StoredRevision<'_>, wanted_version: &str) -> Option<&'a str> {
+    // If the version goes back too, there is nothing to hold against, and a later upgrade must not be taken for that.
+    let follows_version =
+        wanted_version == target.version && (last.version != target.version || last.rollback_of == Some(target.number));
+    last.set_aside.or((!follows_version).then_some(last.digest))
+}
+
+/// The conflict rules that undo manual edits, if this plan ends maintenance.
+#[must_use]
+pub fn restoring_rules(history: &[StoredRevision<'_>], plan: &Plan, maintenance: bool) -> Vec<Rule> {
+    let deployed = history.iter().rposition(StoredRevision::is_deployed).unwrap_or(0);
+    let ends = !maintenance && history.iter().skip(deployed).any(|it| it.maintenance);
+    if ends { conflict::restoring(&plan.objects) } else { Vec::new() }
+}
+
+/// The revision that the pipeline compares a plan with. `unlabelled` is the digest of the plan without the maintenance label.
+#[must_use]
+pub fn released(history: &[StoredRevision<'_>], plan: &Plan, unlabelled: &str, maintenance: bool) -> Option<Released> {
+    let last = history.last()?;
+    let holds = |revision: &StoredRevision<'_>| revision.set_aside == Some(unlabelled);
+    // A failed attempt to reapply a rollback does not end the rollback.
+    let deployed = history.iter().rfind(|it| it.is_deployed());
+    let unfinished = deployed.filter(|it| holds(it) && last.rollback_of == Some(it.number));
+    let revision = unfinished.unwrap_or(last);
+    Some(Released {
+        revision: revision.number,
+        version: revision.version.to_owned(),
+        set_aside: if holds(revision) { Some(plan.digest.clone()) } else { revision.set_aside.map(str::to_owned) },
+        digest: revision.digest.to_owned(),
+        deployed: revision.is_deployed(),
+        // After such an attempt, any object may have the wrong label.
+        maintenance: if unfinished.is_some() { !maintenance } else { revision.maintenance },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn revision(number: u32, status: ReleaseStatus, version: &str) -> StoredRevision<'_> {
+        let (rollback_of, set_aside) = (None, None);
+        StoredRevision {
+            number,
+            status,
+            version,
+            digest: version,
+            maintenance: false,
+            rollback_of,
+            set_aside,
+            is_authentic: true,
+        }
+    }
+
+    #[test]
+    fn a_rollback_needs_an_authentic_target_without_rotated_values_and_runs_once() {
+        let (first, second) = (revision(1, ReleaseStatus::Superseded, "1"), revision(2, ReleaseStatus::Deployed, "2"));
+        let verdict =
+            |history: &[_], target, rotated: &[_]| check_rollback(history, target, rotated).map_err(|it| it.reason);
+        assert_eq!(verdict(&[first, second], 1, &[]), Ok(RollbackVerdict::Proceed));
+        assert_eq!(verdict(&[first, second], 3, &[]), Err("NoSuchRevision".to_owned()));
+        assert_eq!(verdict(&[first, second], 1, &["db/password"]), Err("RollbackUndoesRotation".to_owned()));
+        let forged = StoredRevision { is_authentic: false, ..first };
+        assert_eq!(verdict(&[forged, second], 1, &[]), Ok(RollbackVerdict::NotAuthentic));
+        let rollback = StoredRevision { rollback_of: Some(1), ..second };
+        assert_eq!(verdict(&[first, rollback], 1, &[]), Ok(RollbackVerdict::AlreadyDone));
+        let failed = StoredRevision { status: ReleaseStatus::Failed, ..rollback };
+        assert_eq!(verdict(&[first, failed], 1, &[]), Ok(RollbackVerdict::Proceed));
+    }
+
+    #[test]
+    fn a_rollback_holds_unless_the_wanted_version_goes_back_too() {
+        let (target, last) = (revision(1, ReleaseStatus::Superseded, "1"), revision(2, ReleaseStatus::Deployed, "2"));
+        assert_eq!(set_aside(&last, &target, "2"), Some("2"));
+        assert_eq!(set_aside(&last, &target, "1"), None);
+    }
+}
