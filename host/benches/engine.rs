@@ -15,8 +15,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::progress::Notice;
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::{self, Instance, Services};
+use barbless_engine::reconciler::{self, Grants, Instance, Services};
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use serde_json::json;
 

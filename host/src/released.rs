@@ -44,7 +44,7 @@ pub mod driver {
     /// What a reconciler is started with.
     pub mod instance {
         pub use barbless_engine::bundle::Bundles;
-        pub use barbless_engine::reconciler::instance::{Grants, Instance, Services};
+        pub use barbless_engine::reconciler::{Grants, Instance, Services};
     }
 
     /// The state of an application.

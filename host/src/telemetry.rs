@@ -31,6 +31,7 @@ const LOG_TARGETS: &[(&str, &[&str])] = &[
     ("barbless::debug", &["barbless_operator::inspect_api"]),
     ("barbless::dev", &["barbless::commands::dev", "barbless::local_package"]),
     ("barbless::driver", &["barbless_engine::reconciler"]),
+    ("barbless::driver::report", &["barbless_engine::reconciler::control::status"]),
     ("barbless::health", &["barbless_engine::health"]),
     ("barbless::https", &["barbless_operator::server"]),
     ("barbless::metrics", &["barbless_engine::metrics"]),
@@ -39,6 +40,7 @@ const LOG_TARGETS: &[(&str, &[&str])] = &[
         "barbless::operator",
         &["barbless_operator::controller", "barbless_operator::fleet", "barbless_operator::admission"],
     ),
+    ("barbless_engine::reconciler::report", &["barbless_engine::reconciler::control::status"]),
     ("barbless::runs", &["barbless_engine::run_store"]),
 ];
 

@@ -101,6 +101,8 @@ pub struct Intent {
     pub options: Arc<ApplicationOptions>,
     /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
     pub is_removal_explicit: bool,
+    /// Whether the first step of a deletion is stored.
+    pub is_deletion_begun: bool,
     /// Set if the object is deleted and its release stays.
     pub retention: Option<Retention>,
 }

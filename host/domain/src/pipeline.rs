@@ -317,6 +317,8 @@ impl App {
             desired: Option::clone(&self.desired).unwrap_or_default(),
             options: Arc::clone(&self.options),
             is_removal_explicit: self.is_removal_explicit(),
+            is_deletion_begun: self.removing
+                && (self.facts.deletion.is_some() || self.desired().is_some_and(|it| it.deletion_step.is_some())),
             retention: self.retention,
         }
     }

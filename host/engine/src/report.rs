@@ -225,4 +225,32 @@ mod tests {
         );
         assert_eq!(printable("a\u{1b}[31mb\nc", false), "a\\u{1b}[31mb\\nc");
     }
+
+    fn problem(message: &str, hint: Option<&str>) -> Problem {
+        Problem {
+            reason: "BadKey".into(),
+            file: "a.yaml".into(),
+            line: Some(1),
+            column: Some(2),
+            path: String::new(),
+            message: message.into(),
+            hint: hint.map(str::to_owned),
+        }
+    }
+
+    #[test]
+    fn each_problem_has_its_own_hint_and_a_common_one_is_told_once() {
+        let told = |problems: &[Problem]| {
+            let failure = failure_of(problems);
+            (failure.message, failure.hint)
+        };
+        assert_eq!(told(&[problem("x", Some("h"))]), ("a.yaml:1:2: x".to_owned(), Some("h".to_owned())));
+        let same = [problem("x", Some("h")), problem("y", Some("h"))];
+        assert_eq!(told(&same), ("a.yaml:1:2: x\na.yaml:1:2: y".to_owned(), Some("h".to_owned())));
+        let others = [problem("x", Some("h")), problem("y", None), problem("z", Some("i"))];
+        assert_eq!(
+            told(&others),
+            ("a.yaml:1:2: x\n  help: h\na.yaml:1:2: y\na.yaml:1:2: z\n  help: i".to_owned(), None)
+        );
+    }
 }

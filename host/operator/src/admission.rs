@@ -20,7 +20,7 @@ use barbless_domain::run::Instance;
 use barbless_domain::share::Sharing;
 use barbless_domain::values::SETTINGS;
 use barbless_engine::process::blocking;
-use barbless_engine::reconciler::library::{Compiled, Loan};
+use barbless_engine::reconciler::{Compiled, Loan};
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{chain, failure_of, printable};
 use barbless_sandbox::share::Pool;

@@ -16,8 +16,7 @@ use barbless_domain::pipeline::Intervals;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::{self, Handle, Instance, LoopClock, Services, cluster_failure};
+use barbless_engine::reconciler::{self, Grants, Handle, Instance, LoopClock, Services, cluster_failure};
 use futures::future::{BoxFuture, FutureExt as _, join_all, try_join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};
@@ -222,7 +221,7 @@ impl<'a> Conductor<'a> {
         let bundle = Bundle { name: id.name().to_owned(), source, origin: downloaded };
         let mut instance = Instance::new(id.clone(), Arc::new(bundle), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
-        instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
+        instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
         instance.module_repository = origin.map(|it| it.repository.clone());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::shard::Shard;
-use barbless_engine::reconciler::Services;
-use barbless_engine::reconciler::permission_approval::KnownApprovals;
-use barbless_engine::reconciler::webhooks::Registrar;
+use barbless_engine::reconciler::{KnownApprovals, Registrar, Services};
 
 use crate::catalog::Catalogue;
 use crate::config::Config;

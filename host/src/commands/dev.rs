@@ -21,8 +21,7 @@ use barbless_engine::bundle::Folder;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::{Notice, Notices};
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::{self, Handle, Instance, Services};
+use barbless_engine::reconciler::{self, Grants, Handle, Instance, Services};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
 use barbless_engine::setup;
@@ -284,7 +283,7 @@ fn reconcile(
 ) -> (Handle, AbortOnDropHandle<()>) {
     let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
     instance.auto_grant = auto_grant(&args.package, &instance.grants);
-    instance.approval.policy = reconciler::approval::Policy::Warn;
+    instance.approval = reconciler::DeletionApproval::Warn;
     let handle = reconciler::start(Arc::clone(services), instance);
     let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());
     (handle, AbortOnDropHandle::new(tokio::spawn(observer)))

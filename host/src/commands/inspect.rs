@@ -8,7 +8,7 @@ use barbless_domain::grant::Interface;
 use barbless_domain::hook::{Binding, FailurePolicy, HookDeclaration, LabelOperator, LabelSelector};
 use barbless_domain::limits::{GuestLimits, LimitOverrides};
 use barbless_domain::package::PackageSource;
-use barbless_engine::reconciler::jq::Filters;
+use barbless_engine::reconciler::Filters;
 use barbless_engine::report::{Exit, Report, printable, with_hint};
 use barbless_engine::{bundle, setup};
 use barbless_sandbox::World;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use barbless_domain::grant::needs::{self, permission_list};
 use barbless_domain::grant::{Grant, Interface};
-use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::Grants;
 use barbless_engine::report::{Exit, Report};
 
 use super::permissions::needs_beyond;
@@ -53,11 +53,10 @@ async fn findings(args: &Permissions) -> Findings {
 impl Findings {
     async fn collect(&mut self, args: &Permissions) -> Result<(), Report> {
         let manifest = local_package::manifest(&args.package)?;
-        let (missing, warnings) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
-        let (notes, warnings): (Vec<_>, Vec<_>) =
-            warnings.iter().partition(|it| it.starts_with("permissions may be incomplete"));
-        self.notes.extend(notes.iter().map(|it| format!("note: {it}")));
-        self.warnings.extend(warnings.iter().map(|it| format!("warning: {it}")));
+        let found = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+        let missing = found.granted;
+        self.notes.extend(found.gaps.iter().map(|it| format!("note: {it}")));
+        self.warnings.extend(found.warnings.iter().map(|it| format!("warning: {it}")));
         if !missing.is_empty() {
             self.errors.push(format!(
                 "error[NotGranted]: the manifest lacks these permissions; `barbless permissions --write` adds them:\n{}",
@@ -68,7 +67,7 @@ impl Findings {
             return Ok(());
         }
         let nothing = Grants::Fixed(Grant { interfaces: Interface::ALL.into(), ..Grant::none() });
-        let unused = needs::unused(&manifest.permissions, &needs_beyond(args, &manifest, &nothing).await?.0);
+        let unused = needs::unused(&manifest.permissions, &needs_beyond(args, &manifest, &nothing).await?.granted);
         if !unused.is_empty() {
             self.warnings.push(format!(
                 "warning: a preview on an empty cluster did not use these permissions; remove them unless events, a \

@@ -7,18 +7,13 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::grant::{Permission, needs};
+use barbless_domain::grant::needs;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
-use barbless_engine::progress::Notice;
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::permissions::{AutoGrant, Purpose};
-use barbless_engine::reconciler::survey::survey;
-use barbless_engine::reconciler::{Instance, Services};
+use barbless_engine::reconciler::{AutoGrant, Findings, Grants, Instance, Purpose, Services, survey};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
-use tokio::sync::broadcast::error::TryRecvError;
 
 use crate::cli::Permissions;
 use crate::local_platform::LocalPlatform;
@@ -32,8 +27,8 @@ const NAMESPACE: &str = "release-namespace";
 pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     let manifest = local_package::manifest(&args.package)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let (missing, warnings) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
-    for warning in warnings {
+    let Findings { granted: missing, warnings, gaps } = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+    for warning in warnings.into_iter().chain(gaps) {
         tracing::warn!("{warning}");
     }
     let all = [manifest.permissions.as_slice(), &missing].concat();
@@ -68,10 +63,8 @@ fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
     Ok(interfaces.into_iter().chain(hosts).collect())
 }
 
-type Needs = (Vec<Permission>, BTreeSet<String>);
-
 /// What the package needs beyond a grant, and the warnings of loading and rendering it.
-pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants: &Grants) -> Result<Needs, Report> {
+pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants: &Grants) -> Result<Findings, Report> {
     let config = Config { controllers: false, ..Config::default() };
     let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
     let needs = Box::pin(missing(args, manifest, grants, Cluster::new(local_cluster::client_of(&devcluster)))).await;
@@ -79,7 +72,12 @@ pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants
     needs
 }
 
-async fn missing(args: &Permissions, manifest: &Manifest, grants: &Grants, cluster: Cluster) -> Result<Needs, Report> {
+async fn missing(
+    args: &Permissions,
+    manifest: &Manifest,
+    grants: &Grants,
+    cluster: Cluster,
+) -> Result<Findings, Report> {
     let script = local_package::script(&args.package, args.settings.as_deref())?;
     let default_namespace = (manifest.package_type == PackageType::Application).then_some(NAMESPACE);
     let id =
@@ -89,31 +87,25 @@ async fn missing(args: &Permissions, manifest: &Manifest, grants: &Grants, clust
     let (_platform, facts) = tokio::sync::watch::channel(local.announce());
     let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
     let services = Services::temporary(cluster, sandbox, "permissions", facts);
-    let mut notices = services.notices.subscribe();
-    let (mut missing, mut warnings) = (Vec::new(), BTreeSet::new());
+    let mut all = Findings::default();
     for settings in script.all_settings() {
         for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
             let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             instance.auto_grant = Some(AutoGrant::new(purpose));
             let version = manifest.version.to_string();
-            let (granted, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
-            missing.extend(granted);
+            let (found, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
+            all.granted.extend(found.granted);
+            all.warnings.extend(found.warnings);
+            all.gaps.extend(found.gaps.iter().map(|why| format!("permissions may be incomplete: {why}")));
             match result {
                 // Many charts refuse an upgrade when `lookup` finds no Secret of an earlier install.
                 Err(failure) if purpose == Purpose::SurveyUpgrade => {
                     let reason = failure.reason;
-                    warnings.insert(format!("objects that only an upgrade creates are not included: on an empty cluster an upgrade fails with {reason}"));
+                    all.warnings.insert(format!("objects that only an upgrade creates are not included: on an empty cluster an upgrade fails with {reason}"));
                 }
                 result => result?,
             }
         }
     }
-    loop {
-        match notices.try_recv() {
-            Ok((_, Notice::Progress { text })) => warnings.extend(text.strip_prefix("warning: ").map(str::to_owned)),
-            Ok(_) | Err(TryRecvError::Lagged(_)) => {}
-            Err(_) => break,
-        }
-    }
-    Ok((needs::consolidate(&missing), warnings))
+    Ok(Findings { granted: needs::consolidate(&all.granted), ..all })
 }

@@ -18,10 +18,9 @@ use barbless_domain::request::FIELD_CONFLICTS;
 use barbless_domain::settings_from::SettingsSource;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::progress::Notice;
-use barbless_engine::reconciler::dry_run::{DryRun, DryRunHook, Planned, PredictedResult, dry_run};
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::permissions::AutoGrant;
-use barbless_engine::reconciler::{self, Instance, Seed, Services};
+use barbless_engine::reconciler::{
+    self, AutoGrant, DryRun, DryRunHook, Grants, Instance, Planned, PredictedResult, Seed, Services, dry_run,
+};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::shown::object_of;
@@ -175,7 +174,7 @@ async fn foresee_with(
     let mut told = services.notices.subscribe();
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
     let redactor = Arc::clone(&instance.redactor);
-    let settings = Box::pin(reconciler::settings_from::resolve(&cluster, &instance, sources, &wish.settings)).await?;
+    let settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, sources, &wish.settings)).await?;
     let mut input = Box::pin(cluster.live_input(&wish.id)).await?;
     input.desired = Desired {
         generation: 1,
@@ -188,7 +187,7 @@ async fn foresee_with(
         ..input.desired
     };
     instance.auto_grant = auto_grant;
-    instance.approval.policy = barbless_engine::reconciler::approval::Policy::Warn;
+    instance.approval = reconciler::DeletionApproval::Warn;
     instance.skip_helm_hooks = wish.skip_helm_hooks;
     // The same plan for the same input; the release itself will have a seed that nobody knows.
     instance.known_seed = Some(Seed::of(&instance.id));

@@ -1,7 +1,7 @@
 //! Operations of hooks pass the policy by their result.
 
 use barbless_domain::configuration::Configuration;
-use barbless_engine::reconciler::instance::Grants;
+use barbless_engine::reconciler::Grants;
 use serde_json::{Value, json};
 
 use super::operate::{Performed, give, hooks, site, with_hooks};

@@ -4,16 +4,17 @@
 //! before the application knows that all bindings are synchronised is held back and told right after.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use barbless_cluster::Observation;
 use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::hook::{Change, KubernetesBinding, Projection};
+use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
 use barbless_domain::limits::{
     CHANGES_PER_RUN, FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, SYNCHRONISATION_WAIT, WATCH_INTERRUPTED, WATCH_QUIET,
 };
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
+use barbless_domain::run::SnapshotState;
 use barbless_domain::schedule::{Agenda, Schedule, Zone};
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
 use futures::StreamExt as _;
@@ -23,25 +24,79 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Context;
-use super::filter_retries::FilterRetries;
-use super::instance::LoadedPackage;
-use super::selection::{Selection, Sharing};
-use super::snapshot_memory::SnapshotMemory;
+use self::filter_retries::FilterRetries;
+use self::selection::{Selection, Sharing};
+use self::snapshot_memory::SnapshotMemory;
+use super::environment::clock::{SLEEP_MAX, now};
+use super::environment::{Environment, locked};
+use super::package::{LoadedPackage, Packages};
+
+mod filter_retries;
+pub(crate) mod listing;
+mod selection;
+mod snapshot_memory;
+
+/// The watches, schedules and snapshots of one application.
+pub(crate) struct Bindings {
+    env: Arc<Environment>,
+    packages: Arc<Packages>,
+    /// By hook and binding.
+    snapshots: Mutex<BTreeMap<String, BTreeMap<String, SnapshotStore>>>,
+    running: tokio::sync::Mutex<Option<Running>>,
+}
+
+impl Bindings {
+    pub(crate) fn new(env: Arc<Environment>, packages: Arc<Packages>) -> Self {
+        Self { env, packages, snapshots: Mutex::default(), running: tokio::sync::Mutex::default() }
+    }
+
+    /// The snapshots that a run of a hook gets.
+    pub(crate) fn snapshots_of(&self, package: &LoadedPackage, hook: &str) -> BTreeMap<String, SnapshotState> {
+        let mut all = locked(&self.snapshots);
+        let stores = all.get_mut(hook).into_iter().flatten();
+        let mut snapshots = BTreeMap::from_iter(stores.map(|(binding, store)| (binding.clone(), store.view())));
+        // The onStartup hooks of a module run before its watches.
+        for binding in package.declaration(hook).into_iter().flat_map(HookDeclaration::kubernetes) {
+            let off = || SnapshotState::NotSynchronised("the watch is not running".to_owned());
+            snapshots.entry(binding.name.clone()).or_insert_with(off);
+        }
+        snapshots
+    }
+
+    pub(crate) async fn barrier(&self) -> Option<EventBarrier> {
+        self.running.lock().await.as_ref().map(|running| running.barrier.clone())
+    }
+
+    /// Stops everything; returns when no task is left.
+    pub(crate) async fn stop(&self) {
+        let running = self.running.lock().await.take();
+        if let Some(Running { mut tasks, .. }) = running {
+            tasks.shutdown().await;
+        }
+        locked(&self.snapshots).clear();
+    }
+
+    /// The loop has ended. Watches that start at this very moment end by themselves, since nobody receives their events.
+    pub(crate) fn abort(&self) {
+        if let Ok(mut running) = self.running.try_lock() {
+            *running = None;
+        }
+    }
+}
 
 /// The tasks of all bindings. They end when this is dropped.
-pub(super) struct Bindings {
+struct Running {
     tasks: JoinSet<()>,
-    gate: Gate,
+    barrier: EventBarrier,
 }
 
 /// Holds back what bindings have to tell.
 #[derive(Clone)]
-pub(super) struct Gate(Arc<watch::Sender<bool>>);
+pub(crate) struct EventBarrier(Arc<watch::Sender<bool>>);
 
-impl Gate {
+impl EventBarrier {
     /// The application knows that the bindings are there: from now on it is told of changes.
-    pub(super) fn open(&self) {
+    pub(crate) fn open(&self) {
         self.0.send_replace(true);
     }
 }
@@ -53,18 +108,18 @@ struct Waiting {
 }
 
 /// Starts everything and waits until every snapshot is there.
-pub(super) async fn start(context: &Arc<Context>, token: &CancellationToken) -> Answer {
-    stop(context).await;
+pub(crate) async fn start(bindings: &Arc<Bindings>, token: &CancellationToken) -> Answer {
+    bindings.stop().await;
     let mut tasks = JoinSet::new();
-    match begin(context, token, &mut tasks).await {
-        Ok(gate) => {
-            *context.instance.bindings.lock().await = Some(Bindings { tasks, gate });
+    match begin(bindings, token, &mut tasks).await {
+        Ok(barrier) => {
+            *bindings.running.lock().await = Some(Running { tasks, barrier });
             Answer::Done
         }
         Err(answer) => {
             // None of them has a word to say any more, and nobody takes what they had for the state of the cluster.
             tasks.shutdown().await;
-            for store in context.instance.data().snapshots.values_mut().flat_map(BTreeMap::values_mut) {
+            for store in locked(&bindings.snapshots).values_mut().flat_map(BTreeMap::values_mut) {
                 store.fail("its watch could not be started".to_owned());
             }
             answer
@@ -72,12 +127,13 @@ pub(super) async fn start(context: &Arc<Context>, token: &CancellationToken) -> 
     }
 }
 
-async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut JoinSet<()>) -> Result<Gate, Answer> {
-    let package = match context.instance.current() {
-        Ok(package) => package,
-        Err(failure) => return Err(Answer::Failed(failure)),
-    };
-    let (gate, opened) = watch::channel(false);
+async fn begin(
+    bindings: &Arc<Bindings>,
+    token: &CancellationToken,
+    tasks: &mut JoinSet<()>,
+) -> Result<EventBarrier, Answer> {
+    let package = bindings.packages.current()?;
+    let (open, opened) = watch::channel(false);
     let mut waiting = Vec::new();
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
@@ -86,30 +142,27 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }
     }
-    context.instance.data().snapshots = stores;
+    *locked(&bindings.snapshots) = stores;
     let all_bytes = Arc::default();
     for hook in package.hooks.iter().map(|hook| &hook.declaration) {
         for binding in hook.kubernetes() {
-            let selection = match Selection::of(context, &package, hook, binding).await {
-                Ok(selection) => selection,
-                Err(failure) => return Err(Answer::Failed(failure)),
-            };
+            let selection = Selection::of(&bindings.env, &package, hook, binding).await?;
             let (tell, synced) = oneshot::channel();
             let (problem, problems) = watch::channel(Trouble::Silence);
             waiting.push(Waiting { name: format!("{}/{}", hook.name, binding.name), synced, problem: problems });
             let watched = Watched {
-                context: Arc::clone(context),
+                bindings: Arc::clone(bindings),
                 package: Arc::clone(&package),
                 hook: hook.name.clone(),
                 binding: binding.clone(),
                 problem,
-                memory: SnapshotMemory::new(context, &all_bytes),
+                memory: SnapshotMemory::new(&bindings.env, &all_bytes),
             };
             let opened = opened.clone();
             tasks.spawn(async move { watched.run(&selection, tell, opened).await });
         }
     }
-    tasks.spawn(schedules(Arc::clone(context), Arc::clone(&package), opened));
+    tasks.spawn(schedules(Arc::clone(&bindings.env), Arc::clone(&package), opened));
     let deadline = Instant::now() + SYNCHRONISATION_WAIT;
     for Waiting { name, synced, problem } in waiting {
         tokio::select! {
@@ -124,11 +177,11 @@ async fn begin(context: &Arc<Context>, token: &CancellationToken, tasks: &mut Jo
             }
         }
     }
-    Ok(Gate(Arc::new(gate)))
+    Ok(EventBarrier(Arc::new(open)))
 }
 
 /// The failure of a binding whose snapshot is not there.
-pub(super) fn not_synchronised(binding: &str, trouble: &Trouble) -> Failure {
+pub(crate) fn not_synchronised(binding: &str, trouble: &Trouble) -> Failure {
     let (why, hint) = match trouble {
         Trouble::Silence => ("the API server has not responded", WATCH_HINT),
         Trouble::Watch(why) => (why.as_str(), WATCH_HINT),
@@ -144,7 +197,7 @@ const WATCH_HINT: &str = "is the kind served by this cluster, and may the host l
 
 /// What keeps a binding from being synchronised.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(crate) enum Trouble {
     /// Nothing has been heard yet.
     #[default]
     Silence,
@@ -158,7 +211,7 @@ pub(super) enum Trouble {
 
 impl Trouble {
     /// The filter failed for this object.
-    pub(super) fn of_filter(object: &Value, why: &str) -> Self {
+    pub(crate) fn of_filter(object: &Value, why: &str) -> Self {
         let (namespace, name) = snapshot::key_of(object);
         Self::Filter(format!("the filter failed for {namespace}/{name}: {why}"))
     }
@@ -169,20 +222,6 @@ impl Trouble {
             Self::Watch(why) | Self::Filter(why) | Self::TooLarge(why) => why,
         }
     }
-}
-
-/// The gate of the bindings that are there.
-pub(super) async fn gate(context: &Context) -> Option<Gate> {
-    context.instance.bindings.lock().await.as_ref().map(|bindings| bindings.gate.clone())
-}
-
-/// Stops everything; returns when no task is left.
-pub(super) async fn stop(context: &Context) {
-    let bindings = context.instance.bindings.lock().await.take();
-    if let Some(Bindings { mut tasks, .. }) = bindings {
-        tasks.shutdown().await;
-    }
-    context.instance.data().snapshots.clear();
 }
 
 /// An object could not be projected or kept.
@@ -196,7 +235,7 @@ struct Listing {
 }
 
 struct Watched {
-    context: Arc<Context>,
+    bindings: Arc<Bindings>,
     package: Arc<LoadedPackage>,
     hook: String,
     binding: KubernetesBinding,
@@ -241,7 +280,7 @@ impl Watched {
         let mut broken = false;
         let mut retries = FilterRetries::default();
         let mut is_listing = false;
-        let mut events = selection.observe(&self.context, Sharing::Shared);
+        let mut events = selection.observe(&self.bindings.env, Sharing::Shared);
         loop {
             let is_open = *opened.borrow_and_update();
             if is_open && !held.is_empty() {
@@ -269,13 +308,13 @@ impl Watched {
                     continue;
                 }
                 // The loop of the application has ended.
-                () = self.context.events.closed() => return,
+                () = self.bindings.env.events.closed() => return,
             };
             // The stream never ends by itself.
             let Some(event) = event else { return };
             if let Observation::Failed { reason, message } = &event {
                 let problem = format!("{reason}: {message}");
-                tracing::warn!(application = %self.context.instance.id, hook = self.hook, binding = self.binding.name,
+                tracing::warn!(application = %self.bindings.env.id, hook = self.hook, binding = self.binding.name,
                     reason, message, "a watch is interrupted");
                 self.problem.send_replace(Trouble::Watch(problem.clone()));
                 if interruption.failed() {
@@ -302,7 +341,7 @@ impl Watched {
                     drop(std::mem::replace(&mut events, futures::stream::pending().boxed()));
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(FILTER_PAUSE_MAX);
-                    events = selection.observe(&self.context, Sharing::Alone);
+                    events = selection.observe(&self.bindings.env, Sharing::Alone);
                     continue;
                 }
             }
@@ -330,18 +369,17 @@ impl Watched {
 
     async fn tell(&self, changes: Vec<Change>) {
         let event = Event::ObjectsChanged { hook: self.hook.clone(), changes };
-        let _ = self.context.events.send(event).await;
+        let _ = self.bindings.env.events.send(event).await;
     }
 
     /// Whether the snapshot can be trusted. It is told at once, whatever else is held back.
     async fn tell_state(&self, problem: Option<String>) {
         let event = Event::BindingState { hook: self.hook.clone(), binding: self.binding.name.clone(), problem };
-        let _ = self.context.events.send(event).await;
+        let _ = self.bindings.env.events.send(event).await;
     }
 
     fn with_store<T>(&self, act: impl FnOnce(&mut SnapshotStore) -> T) -> Option<T> {
-        let mut data = self.context.instance.data();
-        data.snapshots.get_mut(&self.hook)?.get_mut(&self.binding.name).map(act)
+        locked(&self.bindings.snapshots).get_mut(&self.hook)?.get_mut(&self.binding.name).map(act)
     }
 
     async fn take(
@@ -398,7 +436,7 @@ impl Watched {
     /// The snapshot cannot be trusted until the next complete list.
     fn fail(&self, trouble: Trouble) -> OutOfSync {
         let reason = trouble.text().to_owned();
-        tracing::warn!(application = %self.context.instance.id, hook = self.hook, binding = self.binding.name, reason,
+        tracing::warn!(application = %self.bindings.env.id, hook = self.hook, binding = self.binding.name, reason,
             "a binding is not synchronised");
         self.problem.send_replace(trouble);
         self.with_store(|store| store.fail(reason));
@@ -415,17 +453,17 @@ impl Watched {
 
     /// The snapshot entry of an object, if it gets one.
     async fn project(&self, object: &Value, retries: &mut FilterRetries) -> Result<Option<Projected>, OutOfSync> {
-        let Self { context, package, hook, binding, .. } = self;
-        match project(context, package, hook, binding, object).await {
+        let Self { bindings, package, hook, binding, .. } = self;
+        match project(bindings, package, hook, binding, object).await {
             Ok(entry) => {
                 retries.forget(object);
                 Ok(Some(entry))
             }
-            Err(reason) if is_cluster_wide(context, binding, object) => {
+            Err(reason) if is_cluster_wide(&bindings.env, binding, object) => {
                 if retries.failed(object) {
                     let trouble = Trouble::of_filter(object, &reason);
                     let message = format!("binding '{hook}/{}': {}", binding.name, trouble.text());
-                    super::report::warn(context, Failure::new("FilterFailed", message)).await;
+                    bindings.env.warn(Failure::new("FilterFailed", message)).await;
                 }
                 Ok(self.with_store(|store| store.fallback(object, binding.keep_full_objects)).flatten())
             }
@@ -435,14 +473,14 @@ impl Watched {
 }
 
 /// Whether a binding can select the objects of several tenants, none of whom may stop it for the others.
-pub(super) fn is_cluster_wide(context: &Context, binding: &KubernetesBinding, object: &Value) -> bool {
+pub(crate) fn is_cluster_wide(env: &Environment, binding: &KubernetesBinding, object: &Value) -> bool {
     let (namespace, _) = snapshot::key_of(object);
-    namespace.is_empty() || (context.instance.id.is_module() && binding.namespace_names.len() != 1)
+    namespace.is_empty() || (env.id.is_module() && binding.namespace_names.len() != 1)
 }
 
 /// What the snapshot of a binding keeps of an object.
-pub(super) async fn project(
-    context: &Context,
+pub(crate) async fn project(
+    bindings: &Bindings,
     package: &LoadedPackage,
     hook: &str,
     binding: &KubernetesBinding,
@@ -452,7 +490,7 @@ pub(super) async fn project(
     let projection = match (&binding.filter, snapshot::project(&binding.filter, object)) {
         (_, Some(projection)) => projection,
         (Projection::Jq(program), None) => {
-            let projected = package.filters.project(&context.instance.jq, program, object).await;
+            let projected = package.filters.project(&bindings.packages.jq, program, object).await;
             projected.map_err(|error| format!("{} ({})", redacted(crate::report::chain(&error)), error.hint()))?
         }
         (Projection::Component | Projection::Whole | Projection::Fields(_), None) => {
@@ -471,7 +509,7 @@ pub(super) async fn project(
 }
 
 /// Tells the application of each schedule that is due.
-async fn schedules(context: Arc<Context>, package: Arc<LoadedPackage>, mut opened: watch::Receiver<bool>) {
+async fn schedules(env: Arc<Environment>, package: Arc<LoadedPackage>, mut opened: watch::Receiver<bool>) {
     let mut entries: Vec<((String, String), Schedule)> = Vec::new();
     for hook in &package.hooks {
         for (name, schedule) in &hook.schedules {
@@ -482,19 +520,19 @@ async fn schedules(context: Arc<Context>, package: Arc<LoadedPackage>, mut opene
         return;
     }
     // Schedules follow the clock of the machine; those without a zone of their own mean UTC, wherever the host runs.
-    let moment = || i64::try_from(super::now().0).unwrap_or(i64::MAX);
+    let moment = || i64::try_from(now().0).unwrap_or(i64::MAX);
     let mut agenda = Agenda::new(entries, moment(), Zone::utc());
     while let Some(first) = agenda.next() {
         let wait = u64::try_from(first.saturating_sub(moment())).unwrap_or(0);
         // The clock may be set: a long wait looks at it again.
         tokio::select! {
-            () = tokio::time::sleep(Duration::from_millis(wait).min(super::SLEEP_MAX)) => {}
+            () = tokio::time::sleep(Duration::from_millis(wait).min(SLEEP_MAX)) => {}
             // The loop of the application has ended.
-            () = context.events.closed() => return,
+            () = env.events.closed() => return,
         }
         for (hook, schedule) in agenda.due(moment()) {
             let event = Event::ScheduleDue { hook: hook.clone(), schedule: schedule.clone() };
-            if context.events.send(event).await.is_err() {
+            if env.events.send(event).await.is_err() {
                 return;
             }
         }

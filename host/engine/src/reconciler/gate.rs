@@ -1,75 +1,85 @@
 //! Collects today's authority and the live data that [`barbless_domain::gate`] decides on, and records its verdict.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 
-use barbless_domain::approval::{APPROVE_DELETION, PendingDecision};
+use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate as rules;
 use barbless_domain::gate::{
-    self, AdmittedPlan, Authority, Authorization, DataAtRisk, DeletionRule, DeletionVerdict, PlanFindings,
+    AdmittedPlan, Authority, Authorization, DataAtRisk, DeletionRule, DeletionVerdict, PlanFindings,
 };
 use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::grant::needs::MissingPermission;
+use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::Intent;
-use barbless_domain::release::{Plan, ReleaseAction};
+use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
 
-use super::approval::Policy;
-use super::instance::LoadedPackage;
-use super::{Context, cluster_failure, permission_approval, permissions, policy};
-use crate::progress::Notice;
+use super::environment::instance::DeletionApproval;
+use super::environment::{Environment, cluster_failure, locked};
+
+pub(crate) mod approvals;
+pub(crate) mod permissions;
+pub(crate) mod policy;
+
+/// What the gate remembers of one application.
+pub(crate) struct Gate {
+    env: Arc<Environment>,
+    /// What the release may use without a grant.
+    exemptions: Mutex<Exemptions>,
+    /// The policy warnings that were reported.
+    reported: Mutex<BTreeSet<String>>,
+}
+
+impl Gate {
+    pub(crate) fn new(env: Arc<Environment>) -> Self {
+        Self { env, exemptions: Mutex::default(), reported: Mutex::default() }
+    }
+
+    pub(crate) fn exemptions(&self) -> Exemptions {
+        locked(&self.exemptions).clone()
+    }
+}
 
 /// The package version that a plan comes from.
 #[derive(Debug, Clone)]
-pub(super) struct PlanOrigin {
-    pub(super) package: String,
-    pub(super) version: String,
+pub(crate) struct PlanOrigin {
+    pub(crate) package: String,
+    pub(crate) version: String,
     /// The permissions that the version requests.
-    pub(super) requested: Vec<Permission>,
-    pub(super) grant: Grant,
-}
-
-impl PlanOrigin {
-    pub(super) fn of(loaded: &LoadedPackage) -> Self {
-        let manifest = &loaded.package.manifest;
-        Self {
-            package: manifest.name.clone(),
-            version: manifest.version.to_string(),
-            requested: manifest.permissions.clone(),
-            grant: loaded.grant.clone(),
-        }
-    }
+    pub(crate) requested: Vec<Permission>,
+    pub(crate) grant: Grant,
+    /// Whether it is the active version, whose signature was verified when it was fetched.
+    pub(crate) is_loaded: bool,
 }
 
 /// A plan that has not passed the gate yet.
 #[derive(Debug, Clone)]
-pub(super) struct Proposal {
-    pub(super) plan: Arc<Plan>,
-    pub(super) origin: PlanOrigin,
-    pub(super) findings: PlanFindings,
+pub(crate) struct Proposal {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) origin: PlanOrigin,
+    pub(crate) findings: PlanFindings,
 }
 
 impl Proposal {
     /// Runs `decide` with the authority of this moment.
-    async fn with_authority<T>(
-        &self,
-        context: &Context,
-        decide: impl FnOnce(&Authority<'_>) -> T,
-    ) -> Result<T, Failure> {
-        let (instance, PlanOrigin { package, version, requested, grant }) = (&context.instance, &self.origin);
-        let needs_authority = gate::needs_authority(&self.plan);
-        let approvals = if needs_authority { permission_approval::approvals(instance).await? } else { None };
-        // The loaded version was verified when it was fetched.
-        let is_loaded = instance.current().is_ok_and(|it| it.package.manifest.version.to_string() == *version);
+    async fn with_authority<T>(&self, gate: &Gate, decide: impl FnOnce(&Authority<'_>) -> T) -> Result<T, Failure> {
+        let (instance, PlanOrigin { package, version, requested, grant, is_loaded }) =
+            (&gate.env.instance, &self.origin);
+        let needs_authority = rules::needs_authority(&self.plan);
+        let approvals = if needs_authority { approvals::approvals(instance).await? } else { None };
         let is_verified =
-            is_loaded && self.plan.action != ReleaseAction::Rollback && !instance.bundles.is_verification_outdated();
+            *is_loaded && self.plan.action != ReleaseAction::Rollback && !instance.bundles.is_verification_outdated();
         let signature =
             if needs_authority && !is_verified { instance.bundles.verify(package, version).await } else { Ok(()) };
-        let exemptions = instance.data().exemptions.clone();
+        let exemptions = gate.exemptions();
         Ok(decide(&Authority {
             version,
             grant,
-            grants_on_demand: permissions::purpose(context).is_some(),
+            grants_on_demand: gate.env.purpose().is_some(),
             policy: instance.grants.policy(),
             exemptions,
             approval: approvals.as_ref().map(|(repository, all)| {
@@ -80,40 +90,34 @@ impl Proposal {
     }
 
     /// Checks everything but the loss of data, so that a render fails early.
-    pub(super) async fn authorize(&self, context: &Context) -> Result<(), Failure> {
-        let authorization =
-            self.with_authority(context, |it| gate::authorize(&self.plan, it, &self.findings)).await??;
-        record(context, &authorization).await
+    pub(crate) async fn authorize(&self, gate: &Gate) -> Result<(), Failure> {
+        let authorization = self.with_authority(gate, |it| rules::authorize(&self.plan, it, &self.findings)).await??;
+        record(gate, &authorization).await
     }
 
     /// Passes the gate. An approval of its deletions is bound to the objects before this returns.
-    pub(super) async fn admit(
-        &self,
-        context: &Context,
-        data: (DeletionRule, DataAtRisk),
-    ) -> Result<AdmittedPlan, Answer> {
+    pub(crate) async fn admit(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<AdmittedPlan, Answer> {
         let admitted =
-            self.with_authority(context, |it| gate::admit(Arc::clone(&self.plan), it, &self.findings, data)).await??;
-        record(context, admitted.authorization()).await?;
-        record_deletion(context, admitted.deletion()).await?;
+            self.with_authority(gate, |it| rules::admit(Arc::clone(&self.plan), it, &self.findings, data)).await??;
+        record(gate, admitted.authorization()).await?;
+        record_deletion(&gate.env, admitted.deletion()).await?;
         Ok(admitted)
     }
 }
 
-async fn record(context: &Context, authorization: &Authorization) -> Result<(), Failure> {
-    permissions::require(context, &authorization.granted)?;
-    context.instance.data().exemptions.merge(&authorization.exemptions);
-    policy::warn(context, authorization.warning.clone()).await;
+async fn record(gate: &Gate, authorization: &Authorization) -> Result<(), Failure> {
+    permissions::require(&gate.env, &authorization.granted)?;
+    locked(&gate.exemptions).merge(&authorization.exemptions);
+    policy::warn(gate, authorization.warning.clone()).await;
     Ok(())
 }
 
 /// Warns of a deletion that the operator would wait for, or binds its approval to the objects.
-pub(super) async fn record_deletion(context: &Context, verdict: &DeletionVerdict) -> Result<(), Answer> {
-    let (cluster, id) = (&context.services.cluster, &context.instance.id);
+pub(crate) async fn record_deletion(env: &Environment, verdict: &DeletionVerdict) -> Result<(), Answer> {
+    let (cluster, id) = (&env.cluster, &env.id);
     match verdict {
         DeletionVerdict::Reported(request) => {
-            let text = format!("warning: {}; the operator would wait for `barbless approve` first", request.describe());
-            context.notice(Notice::Progress { text });
+            env.caution(format!("{}; the operator would wait for `barbless approve` first", request.describe()));
         }
         DeletionVerdict::Approved { request, given, accepted } if given != accepted => {
             if !cluster
@@ -131,33 +135,62 @@ pub(super) async fn record_deletion(context: &Context, verdict: &DeletionVerdict
 }
 
 /// What happens if an operation of this kind destroys data.
-pub(super) fn deletion_rule(context: &Context, intent: &Intent, action: ReleaseAction) -> DeletionRule {
+pub(crate) fn deletion_rule(env: &Environment, intent: &Intent, action: ReleaseAction) -> DeletionRule {
     let is_unattended = |configuration: &Configuration| configuration.unattended_deletion;
-    match &context.instance.approval.policy {
+    match &env.instance.approval {
         _ if action == ReleaseAction::Uninstall && intent.is_removal_explicit => DeletionRule::Allowed,
-        Policy::Unattended => DeletionRule::Allowed,
-        Policy::Warn => DeletionRule::Reported,
-        Policy::Configured(configuration) if is_unattended(&configuration.borrow()) => DeletionRule::Allowed,
-        Policy::Configured(_) => DeletionRule::NeedsApproval(intent.desired.generation),
+        DeletionApproval::Unattended => DeletionRule::Allowed,
+        DeletionApproval::Warn => DeletionRule::Reported,
+        DeletionApproval::Configured(configuration) if is_unattended(&configuration.borrow()) => DeletionRule::Allowed,
+        DeletionApproval::Configured(_) => DeletionRule::NeedsApproval(intent.desired.generation),
     }
 }
 
 /// Adds to `at_risk` what a plan would delete. The objects in `also` count whatever their kind.
-pub(super) async fn data_at_risk(
-    context: &Context,
+pub(crate) async fn data_at_risk(
+    env: &Environment,
     intent: &Intent,
     plan: &Plan,
     also: &[&ObjectRef],
     mut at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
-    let (cluster, rule) = (&context.services.cluster, deletion_rule(context, intent, plan.action));
+    let (cluster, rule) = (&env.cluster, deletion_rule(env, intent, plan.action));
     if rule != DeletionRule::Allowed {
         at_risk.deleted = Box::pin(cluster.endangered_by(plan, also)).await.map_err(cluster_failure)?;
     }
     // Read here and not taken from the watch, which may not have seen yet that the approval was withdrawn.
     if matches!(rule, DeletionRule::NeedsApproval(_)) && !at_risk.is_empty() {
-        let mut annotations = cluster.application_annotations(&context.instance.id).await.map_err(cluster_failure)?;
+        let mut annotations = cluster.application_annotations(&env.id).await.map_err(cluster_failure)?;
         at_risk.annotation = annotations.remove(APPROVE_DELETION).unwrap_or_default();
     }
     Ok((rule, at_risk))
+}
+
+/// Makes a plan, and finds out what the gate has to know about it. `missing` is what `lookup` lacked.
+pub(crate) async fn propose(
+    gate: &Gate,
+    origin: PlanOrigin,
+    input: PlanInput<'_>,
+    missing: Vec<MissingPermission>,
+) -> Result<Proposal, Failure> {
+    // The grant comes first: nothing is read for an object that the package may not write.
+    let plan = permissions::checked_plan(&gate.env, &origin.grant, input, missing.clone()).await?;
+    let violations = Box::pin(policy::violations_of_plan(&gate.env, &origin.grant, &plan)).await?;
+    Ok(Proposal { plan: Arc::new(plan), origin, findings: PlanFindings { missing, violations } })
+}
+
+/// Removes the approval with this ID. After an error, the next reconciliation tries again.
+pub(crate) async fn clear_approval(env: &Environment, approval: &str) {
+    let (cluster, id) = (&env.cluster, &env.id);
+    let cleared = async {
+        match cluster.application_annotations(id).await?.remove(APPROVE_DELETION) {
+            Some(live) if approved_id(&live) == approval => {
+                cluster.replace_annotation(id, APPROVE_DELETION, &live, None).await
+            }
+            _ => Ok(false),
+        }
+    };
+    if let Err(error) = cleared.await {
+        tracing::warn!(application = %id, error = error.chain(), "cannot remove a used approval");
+    }
 }

@@ -4,11 +4,8 @@
 //! Verdicts are kept, not objects. The exception is an object whose check read the clock or ran out of time: it is judged
 //! again every [`HEALTH_RECHECK`].
 
-mod fingerprints;
-mod observe;
-
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use barbless_cluster::{Observation, WatchSpec};
 use barbless_domain::event::Event;
@@ -16,6 +13,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::health::ApplicationHealth;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::Gvk;
+use barbless_domain::input::Intent;
 use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
 use barbless_domain::release::{ReleaseObject, ReleaseStatus};
 use barbless_health::{Health, Member, Verdict};
@@ -26,12 +24,32 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use self::fingerprints::Fingerprints;
-use super::Context;
-use super::instance::LinkedComponent;
+use super::environment::{Environment, locked};
+use super::package::{LinkedComponent, Packages};
 use crate::health::{Assessed, Assessor, Component, summarize};
 
+mod fingerprints;
+mod observe;
+
+/// The health of one application.
+pub(crate) struct HealthMonitor {
+    env: Arc<Environment>,
+    packages: Arc<Packages>,
+    watch: Mutex<Option<Monitor>>,
+}
+
+impl HealthMonitor {
+    pub(crate) fn new(env: Arc<Environment>, packages: Arc<Packages>) -> Self {
+        Self { env, packages, watch: Mutex::default() }
+    }
+
+    pub(crate) fn stop(&self) {
+        *locked(&self.watch) = None;
+    }
+}
+
 /// Watches the objects of a release; ends when it is dropped.
-pub(super) struct Monitor {
+struct Monitor {
     /// Of the release and of the components that judge it: verdicts are valid for these alone.
     digests: Vec<String>,
     detects_drift: bool,
@@ -39,54 +57,49 @@ pub(super) struct Monitor {
 }
 
 /// Watches the objects of a release, unless just that is watched already.
-pub fn watch(context: &Arc<Context>, digest: &str, objects: &[ReleaseObject]) {
-    let components = context.instance.current().map(|package| package.assessors.clone()).unwrap_or_default();
+pub(crate) fn watch(health: &HealthMonitor, intent: &Intent, digest: &str, objects: &[ReleaseObject]) {
+    let components = health.packages.current().map(|package| package.assessors.clone()).unwrap_or_default();
     let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
-    let detects_drift = context.instance.intent().options.drift.is_some();
-    let mut monitor = context.instance.monitor();
+    let detects_drift = intent.options.drift.is_some();
+    let mut monitor = locked(&health.watch);
     if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests && monitor.detects_drift == detects_drift) {
         return;
     }
     // Kinds without a check have no verdict and do not count. Only drift detection watches them.
     let watched = objects.iter().filter_map(|one| {
-        let is_judged = context.services.health.covers(&one.object)
+        let is_judged = health.env.services.health.covers(&one.object)
             || (!components.is_empty() && Assessor::is_for_components(&one.object));
         (is_judged || detects_drift).then(|| (one.clone(), is_judged))
     });
-    let task = tokio::spawn(run(Arc::clone(context), watched.collect(), components, detects_drift));
+    let task = tokio::spawn(run(Arc::clone(&health.env), watched.collect(), components, detects_drift));
     *monitor = Some(Monitor { digests, detects_drift, _task: AbortOnDropHandle::new(task) });
 }
 
 /// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
-pub(super) async fn watch_deployed(context: &Arc<Context>) {
-    if context.instance.monitor().is_some() {
+pub(crate) async fn watch_deployed(health: &HealthMonitor, intent: &Intent) {
+    if locked(&health.watch).is_some() {
         return;
     }
     // If it cannot be read now, it is asked for again after the next attempt.
-    if let Ok(Some(last)) = context.services.cluster.latest_release(&context.instance.id).await
+    if let Ok(Some(last)) = health.env.cluster.latest_release(&health.env.id).await
         && last.status == ReleaseStatus::Deployed
     {
-        watch(context, &last.digest, &last.objects);
+        watch(health, intent, &last.digest, &last.objects);
     }
-}
-
-/// Stops watching.
-pub fn stop(context: &Context) {
-    *context.instance.monitor() = None;
 }
 
 /// Each object comes with whether its health counts.
 async fn run(
-    context: Arc<Context>,
+    env: Arc<Environment>,
     objects: Vec<(ReleaseObject, bool)>,
     components: Vec<Arc<LinkedComponent>>,
     detects_drift: bool,
 ) {
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
-    let judge = Judge { context: &context, components: &components, detects_drift };
+    let judge = Judge { env: &env, components: &components, detects_drift };
     let (specs, mut selections) = Box::pin(judge.select(objects)).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
-        let (cluster, instance) = (context.services.cluster.clone(), context.instance.id.label());
+        let (cluster, instance) = (env.cluster.clone(), env.id.label());
         // Each list means a drift check, and a shared watch lists whenever a neighbour joins.
         let begin = move || match detects_drift {
             true => cluster.observe_alone(spec.clone()).boxed(),
@@ -110,13 +123,13 @@ async fn run(
             }
             (Some(health), _) => {
                 let (health, _) = told.insert((Arc::new(health), Instant::now()));
-                let _ = context.events.send(Event::Health(Arc::clone(health))).await;
+                let _ = env.events.send(Event::Health(Arc::clone(health))).await;
             }
         }
         tokio::select! {
             Some((index, seen)) = events.next() => {
                 if detects_drift && selections[index].fingerprints.note(&seen) {
-                    let _ = context.events.send(Event::ObjectsTouched).await;
+                    let _ = env.events.send(Event::ObjectsTouched).await;
                 }
                 Box::pin(selections[index].take(seen, &judge)).await;
             }
@@ -128,7 +141,7 @@ async fn run(
                 recheck_at = None;
             }
             // The application is gone, or its loop has stopped.
-            () = context.events.closed() => return,
+            () = env.events.closed() => return,
         }
     }
 }
@@ -219,7 +232,7 @@ impl Resource {
 }
 
 struct Judge<'a> {
-    context: &'a Context,
+    env: &'a Environment,
     components: &'a [Component<'a>],
     detects_drift: bool,
 }
@@ -234,11 +247,11 @@ impl Judge<'_> {
                 fingerprints.add(&target.name);
             }
             if is_judged {
-                let absent = self.context.services.health.absent(&object, self.components).await;
+                let absent = self.env.services.health.absent(&object, self.components).await;
                 resources.push(Resource { name: target.name, absent, live: None, kept: None });
             }
         }
-        let label = (INSTANCE_LABEL.to_owned(), self.context.instance.id.label());
+        let label = (INSTANCE_LABEL.to_owned(), self.env.id.label());
         let selections = groups.into_iter().map(|((gvk, namespace), (mut resources, fingerprints))| {
             let labels = Some(LabelSelector { match_labels: vec![label.clone()], match_expressions: Vec::new() });
             let spec = WatchSpec { labels, ..WatchSpec::all(gvk, Some(namespace).filter(|it| !it.is_empty())) };
@@ -249,7 +262,7 @@ impl Judge<'_> {
     }
 
     async fn assess(&self, resource: &mut Resource, object: Arc<Value>) {
-        let (services, begun) = (&self.context.services, Instant::now());
+        let (services, begun) = (&self.env.services, Instant::now());
         let mut assessed = services.health.assess(&object, self.components).await;
         if object["kind"] == "PersistentVolumeClaim"
             && object["status"]["phase"] == "Pending"
@@ -272,7 +285,7 @@ impl Judge<'_> {
     /// None while a list is under way.
     fn summary(&self, selections: &[Selection]) -> Option<ApplicationHealth> {
         let verdicts = selections.iter().flat_map(|selection| &selection.resources).map(Resource::verdict);
-        let compatibility = self.context.services.health.compatibility();
+        let compatibility = self.env.services.health.compatibility();
         let is_complete = selections.iter().all(|selection| selection.listed.is_none());
         is_complete.then(|| summarize(verdicts, compatibility, HEALTH_RESOURCES, HEALTH_MESSAGE_BYTES))
     }

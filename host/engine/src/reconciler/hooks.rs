@@ -6,41 +6,57 @@
 
 use std::sync::Arc;
 
-use barbless_domain::effect::Effect;
+use barbless_cluster::HookWriter;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
-use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage, ValuesChange};
+use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::external::Granted;
-use super::instance::{LinkedComponent, LoadedPackage};
-use super::{Context, Stop, jq};
+use self::external::Granted;
+use super::bindings::Bindings;
+use super::environment::stop::Stop;
+use super::environment::{Environment, denied};
+use super::gate::{Gate, permissions, policy};
+use super::package::jq::JqPatches;
+use super::package::values::{check_values, commit_values};
+use super::package::{LinkedComponent, LoadedPackage, Packages};
 use crate::progress::Notice;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
+pub(crate) mod external;
+pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
 
+/// What the runs of one application's hooks read and change.
+pub(crate) struct HookRunner {
+    pub(crate) env: Arc<Environment>,
+    pub(crate) gate: Arc<Gate>,
+    pub(crate) packages: Arc<Packages>,
+    pub(crate) bindings: Arc<Bindings>,
+}
+
 /// Runs a hook and carries out what it asked for.
-pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, attempt: u32, stop: &Stop) -> Answer {
-    let package = match context.instance.current() {
-        Ok(package) => package,
-        Err(failure) => return Answer::Failed(failure),
-    };
-    let Some(component) = package.components.get(hook).cloned() else {
-        return Answer::Failed(Failure::new("InternalError", format!("no component has a hook '{hook}'")));
-    };
-    let (input, outline) = input(context, &package, hook, trigger, attempt);
-    let kept = (&*package, &*component);
+pub(crate) async fn run(
+    runner: &HookRunner,
+    hook: &str,
+    trigger: Trigger,
+    attempt: u32,
+    stop: &Stop,
+) -> Result<Answer, Failure> {
+    let package = runner.packages.current()?;
+    let component = package.component(hook)?;
+    let (input, outline) = input(runner, &package, hook, trigger, attempt);
+    let kept = (&*package, &**component);
     let input = Arc::new(input);
     let begun = Instant::now();
-    let responder = Granted::new(context, &package);
+    let responder = Granted::new(&runner.env, &package);
     let (outcome, exchanges) = tokio::select! {
         ran = component.prepared.run_with(&input, &responder) => ran,
         // The store goes with the future; nothing of the run is kept but that it was.
@@ -48,13 +64,13 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             let end = RunEnd::Cancelled { why: stop.why().to_owned() };
             let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
-            let record = record(context, kept, (&input, Vec::new()), outline, end, outcome, Results::new());
-            context.notice(Notice::Ran(record));
-            return Answer::Cancelled;
+            let record = record(&runner.env, kept, (&input, Vec::new()), outline, end, outcome, Results::new());
+            runner.env.notice(Notice::Ran(record));
+            return Ok(Answer::Cancelled);
         }
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
-    let (results, verdict) = settle(context, &package, hook, &outcome, stop).await;
+    let (results, verdict) = settle(runner, &package, hook, &outcome, stop).await;
     let end = match &verdict {
         Err(Refusal::Output(what)) => RunEnd::BadOutput { what: what.message.clone() },
         Err(Refusal::Denied(what)) => RunEnd::Denied { what: what.message.clone() },
@@ -63,13 +79,13 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
         _ => outcome.end.clone(),
     };
-    let record = record(context, kept, (&input, exchanges), outline, end, outcome, results);
+    let record = record(&runner.env, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
-    context.instance.redactor.add_found(&secrets);
-    context.notice(Notice::Ran(record));
+    runner.env.instance.redactor.add_found(&secrets);
+    runner.env.notice(Notice::Ran(record));
     match verdict {
-        Ok(values_changed) => Answer::HookRan { values_changed },
-        Err(Refusal::Stopped(_)) => Answer::Cancelled,
+        Ok(values_changed) => Ok(Answer::HookRan { values_changed }),
+        Err(Refusal::Stopped(_)) => Ok(Answer::Cancelled),
         Err(
             Refusal::Run(failure)
             | Refusal::Output(failure)
@@ -77,7 +93,7 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
             | Refusal::Operation(failure)
             | Refusal::Late(failure),
             // From here on it is shown: in the status, in events, in messages.
-        ) => Answer::Failed(Failure {
+        ) => Err(Failure {
             message: secrets.mask_text(&failure.message),
             hint: failure.hint.map(|hint| secrets.mask_text(&hint)),
             ..failure
@@ -85,22 +101,15 @@ pub(super) async fn run(context: &Arc<Context>, hook: &str, trigger: Trigger, at
     }
 }
 
-/// Whether an effect runs a readiness binding.
-pub(super) fn is_readiness_probe(context: &Context, effect: &Effect) -> bool {
-    let Effect::RunHook { hook, trigger: Trigger::Schedule(name), .. } = effect else { return false };
-    let package = context.instance.current();
-    package.is_ok_and(|package| package.declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
-}
-
 /// Everything that goes into a run, and the outline of it.
-pub(super) fn input(
-    context: &Context,
+pub(crate) fn input(
+    runner: &HookRunner,
     package: &LoadedPackage,
     hook: &str,
     trigger: Trigger,
     attempt: u32,
 ) -> (RunInput, InputOutline) {
-    let (computed, snapshots) = context.instance.inputs_of(hook);
+    let (computed, snapshots) = (runner.packages.documents(), runner.bindings.snapshots_of(package, hook));
     let mut seed = [0u8; 32];
     // The system's generator has no failure that a program could do anything about; a seed of zeros would be worse
     // than a panic, which ends this run only.
@@ -110,11 +119,11 @@ pub(super) fn input(
         trigger,
         attempt,
         dry_run: false,
-        instance: context.instance.identity(&package.package),
+        instance: runner.env.instance.identity(&package.package),
         values: computed.values,
         settings: computed.settings,
         snapshots,
-        now_unix_ms: context.instance.now().0,
+        now_unix_ms: runner.env.instance.now().0,
         seed,
     };
     let outline = InputOutline::of(&input, computed.digest, computed.settings_digest);
@@ -159,7 +168,7 @@ type Results = Vec<(Operation, OperationResult)>;
 
 /// Validates and carries out; the results of all operations, and whether values changed.
 async fn settle(
-    context: &Arc<Context>,
+    runner: &HookRunner,
     package: &LoadedPackage,
     hook: &str,
     outcome: &RunOutcome,
@@ -175,7 +184,7 @@ async fn settle(
     let until = Until::from_now(stop);
     for (index, operation) in wanted.iter().enumerate() {
         let answer = tokio::select! {
-            answer = check(context, package, operation) => answer,
+            answer = check(&runner.env, package, operation) => answer,
             why = until.reached() => {
                 let results = skipped(&wanted);
                 let refusal = Refusal::unsettled(hook, &why, &results);
@@ -185,38 +194,43 @@ async fn settle(
         match answer {
             Ok(operation) => checked.push(operation),
             Err(failure) => {
+                let mut results = skipped(&wanted);
+                results[index].1 =
+                    OperationResult::Failed { reason: failure.reason.clone(), message: failure.message.clone() };
                 let failure = Failure {
                     message: format!("hook '{hook}': operation {}: {}", index + 1, failure.message),
                     ..failure
                 };
                 // A run that failed already keeps its own error; the refusal is in the log.
                 if let Some(failed) = failed {
-                    tracing::warn!(application = %context.instance.id, hook, reason = failure.reason, operation = index + 1, "an operation of a failed run is refused");
+                    tracing::warn!(application = %runner.env.id, hook, reason = failure.reason, operation = index + 1, "an operation of a failed run is refused");
                     return (skipped(&wanted), Err(Refusal::Run(failed)));
                 }
-                return (skipped(&wanted), Err(Refusal::Denied(failure)));
+                return (results, Err(Refusal::Denied(failure)));
             }
         }
     }
     let _one_at_a_time = if !values.is_empty() {
         // Others hold it for as long as their own operations take, which is bounded.
         let held = tokio::select! {
-            held = context.instance.committing.lock() => held,
+            held = runner.packages.committing.lock() => held,
             () = stop.operations.cancelled() => {
                 let results = skipped(&wanted);
                 let refusal = Refusal::unsettled(hook, &Interruption::Stopped(stop.operations_why()), &results);
                 return (results, Err(refusal));
             }
         };
-        if let Err(failure) = check_values(context, hook, values) {
+        if let Err(failure) = check_values(&runner.packages, hook, values) {
             return (skipped(&wanted), Err(Refusal::Output(failure)));
         }
         Some(held)
     } else {
         None
     };
-    let jq = jq::Patches::new(context);
-    let executor = OperationExecutor { context, package, jq };
+    let executor = OperationExecutor {
+        writer: policy::hook_writer(&runner.gate, package.origin()),
+        jq: JqPatches::new(&runner.packages),
+    };
     let (results, interruption) =
         carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
     if let Some(why) = interruption {
@@ -235,24 +249,24 @@ async fn settle(
     if let Some(refused) = refused {
         return (results, Err(Refusal::Operation(refused)));
     }
-    match commit_values(context, hook, values) {
+    match commit_values(&runner.packages, hook, values) {
         Ok(changed) => (results, Ok(changed)),
         Err(failure) => (results, Err(Refusal::Output(failure))),
     }
 }
 
 /// Asks the grant, and puts the namespace of the application where the guest left it out.
-pub(super) async fn check(
-    context: &Context,
+pub(crate) async fn check(
+    env: &Environment,
     package: &LoadedPackage,
     operation: &Operation,
 ) -> Result<Operation, Failure> {
-    let scope = match context.services.cluster.resolve(&operation.target.gvk).await {
+    let scope = match env.cluster.resolve(&operation.target.gvk).await {
         Ok(resource) => resource.scope,
         // The scope is unknown, so a permission for either will do.
         Err(barbless_cluster::Error::KindNotServed { .. }) if operation.tolerates_missing_object() => {
             let request = Request::Operate { operation, scope: Scope::Cluster };
-            match grant::allows(&context.instance.id, &package.grant, request).into_result() {
+            match grant::allows(&env.id, &package.grant, request).into_result() {
                 Ok(()) => Scope::Cluster,
                 Err(_) => Scope::Namespaced,
             }
@@ -260,42 +274,15 @@ pub(super) async fn check(
         // A kind that the cluster does not serve is refused by its name, after the grant had its say.
         Err(error) => {
             let request = Request::Operate { operation, scope: Scope::Namespaced };
-            grant::allows(&context.instance.id, &package.grant, request).into_result().map_err(denied)?;
+            grant::allows(&env.id, &package.grant, request).into_result().map_err(denied)?;
             return Err(Failure::new(error.reason(), format!("{operation}: {}", error.chain())));
         }
     };
-    super::permissions::check_operation(context, &package.grant, operation, scope)?;
+    permissions::check_operation(env, &package.grant, operation, scope)?;
     Ok(match scope {
-        Scope::Namespaced => operation.clone().in_namespace(context.instance.id.namespace()),
+        Scope::Namespaced => operation.clone().in_namespace(env.id.namespace()),
         Scope::Cluster => operation.clone(),
     })
-}
-
-pub(super) fn denied(denial: grant::Denial) -> Failure {
-    Failure::new(&denial.reason, format!("{}: {}", denial.what, denial.why)).hint(denial.hint)
-}
-
-fn check_values(context: &Context, hook: &str, changes: &[ValuesChange]) -> Result<(), Failure> {
-    if changes.is_empty() {
-        return Ok(());
-    }
-    let data = context.instance.data();
-    let Some(values) = &data.values else { return Err(without_values(hook)) };
-    values.apply_changes(hook, changes).map(|_| ()).map_err(|problems| crate::report::failure_of(&problems))
-}
-
-/// Only hooks of a deletion run before any settings were found valid.
-fn without_values(hook: &str) -> Failure {
-    Failure::new(
-        "ValuesUnavailable",
-        format!(
-            "hook '{hook}' sets values, and there are none: neither spec.settings nor the defaults satisfy the schema"
-        ),
-    )
-    .hint(
-        "change the hook to set no values, or skip the delete hooks with the annotation \
-         packages.deckhouse.io/skip-delete-hooks",
-    )
 }
 
 /// Why the settling of a run ends before it is done.
@@ -343,15 +330,13 @@ trait Perform: Sync {
 
 /// Applies the operations of an application to its cluster.
 struct OperationExecutor<'a> {
-    context: &'a Arc<Context>,
-    package: &'a LoadedPackage,
-    jq: jq::Patches<'a>,
+    writer: HookWriter,
+    jq: JqPatches<'a>,
 }
 
 impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
-        let writer = super::policy::hook_writer(self.context, self.package);
-        Box::pin(async move { writer.apply(operation, &self.jq).await })
+        Box::pin(self.writer.apply(operation, &self.jq))
     }
 }
 
@@ -399,23 +384,9 @@ async fn carry_out(
     (results, interruption)
 }
 
-/// Keeps the values that a run set. They were checked before the operations, and nobody else commits meanwhile; a new
-/// package may have been taken into use, so the whole document is validated again.
-pub(super) fn commit_values(context: &Context, hook: &str, changes: &[ValuesChange]) -> Result<bool, Failure> {
-    if changes.is_empty() {
-        return Ok(false);
-    }
-    let mut data = context.instance.data();
-    let Some(values) = &data.values else { return Err(without_values(hook)) };
-    let changed = values.apply_changes(hook, changes).map_err(|problems| crate::report::failure_of(&problems))?;
-    let differs = changed.computed().digest != values.computed().digest;
-    data.values = Some(changed);
-    Ok(differs)
-}
-
 /// Keeps the record of a run, and what a replay of it needs.
-pub(super) fn record(
-    context: &Context,
+pub(crate) fn record(
+    env: &Environment,
     (package, component): (&LoadedPackage, &LinkedComponent),
     (input, exchanges): (&Arc<RunInput>, Vec<Exchange>),
     outline: InputOutline,
@@ -434,12 +405,12 @@ pub(super) fn record(
     }
     let mut told = told(input, package.declaration(&input.hook), &said);
     told.extend(told_of_responses(&exchanges, &said));
-    told.extend(said.matches(&context.instance.redactor.secrets()));
+    told.extend(said.matches(&env.instance.redactor.secrets()));
     told.sort_unstable();
     told.dedup();
     let record = RunRecord {
         id: 0,
-        application: context.instance.id.to_string(),
+        application: env.id.to_string(),
         hook: input.hook.clone(),
         trigger: match &input.trigger {
             Trigger::Review(review) => Trigger::Review(Arc::new(review.outline())),
@@ -461,11 +432,11 @@ pub(super) fn record(
     };
     let inputs =
         Inputs { input: Arc::clone(input), package: Arc::clone(&package.package), component: component.path.clone() };
-    context.services.metrics.ran(&record);
-    let limits = context.services.sandbox.overrides().clone();
-    let (record, kept) = context.services.runs.add_with(record, Some(inputs), Circumstances { limits, exchanges });
+    env.services.metrics.ran(&record);
+    let limits = env.services.sandbox.overrides().clone();
+    let (record, kept) = env.services.runs.add_with(record, Some(inputs), Circumstances { limits, exchanges });
     if let Err(error) = kept {
-        tracing::warn!(application = %context.instance.id, error = crate::report::chain(&error), "a run record is lost");
+        tracing::warn!(application = %env.id, error = crate::report::chain(&error), "a run record is lost");
     }
     record
 }

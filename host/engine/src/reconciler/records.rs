@@ -4,12 +4,12 @@ use barbless_cluster::{Record, RecordError, SIGN_RECORDS, SuspendedRelease};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::input::Intent;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
 
-use super::Context;
-use super::release::cluster_failure;
+use super::environment::{Environment, cluster_failure};
 
 /// The name of an application in [`SIGN_RECORDS`].
 #[must_use]
@@ -18,8 +18,8 @@ pub fn signing_name(id: &ApplicationId) -> String {
 }
 
 /// The denial of a record without a valid signature. `suffix` ends the name of its Secret.
-pub(super) fn not_authentic(context: &Context, suffix: &str) -> Failure {
-    let id = &context.instance.id;
+pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
+    let id = &env.id;
     let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.name());
     Failure::new("RecordNotAuthentic", message).hint(format!(
         "restore the record, or the operator's key; to trust the record, review it with `helm get all`, run `kubectl \
@@ -30,28 +30,24 @@ pub(super) fn not_authentic(context: &Context, suffix: &str) -> Failure {
 
 /// The revisions of the application, oldest first. A forged one stops all but a deletion: going on without it would lose the
 /// generated values.
-pub(super) async fn history(context: &Context) -> Result<Vec<Record>, Failure> {
-    let history = context.services.cluster.release_history(&context.instance.id).await.map_err(cluster_failure)?;
+pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
     match history.iter().rfind(|it| it.is_forged()) {
-        Some(forged) if !is_deleted(context).await => Err(not_authentic(context, &format!("v{}", forged.revision))),
+        Some(forged) if !intent.is_deletion_begun => Err(not_authentic(env, &format!("v{}", forged.revision))),
         _ => Ok(history),
     }
 }
 
-async fn is_deleted(context: &Context) -> bool {
-    context.instance.deletion_step.lock().await.is_some()
-}
-
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
-pub(super) async fn read(context: &Context, take_over: bool) -> Result<Vec<Record>, Failure> {
-    let cluster = &context.services.cluster;
-    let mut history = history(context).await?;
+pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
+    let cluster = &env.cluster;
+    let mut history = history(env, intent).await?;
     if (take_over || history.is_empty())
-        && let Some(theirs) = cluster.helm_release(&context.instance.id).await.map_err(cluster_failure)?
+        && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?
     {
         if !take_over {
             let revision = theirs.records.last().map_or(0, |record| record.revision);
-            let refusal = RecordError::BelongsToHelm { application: context.instance.id.clone(), revision };
+            let refusal = RecordError::BelongsToHelm { application: env.id.clone(), revision };
             let failure = Failure::new(refusal.reason(), refusal.to_string());
             return Err(refusal.hint().map_or(failure.clone(), |hint| failure.hint(hint)));
         }
@@ -62,27 +58,32 @@ pub(super) async fn read(context: &Context, take_over: bool) -> Result<Vec<Recor
 }
 
 /// What a suspension saved, until a revision of the resumed release succeeds.
-pub(super) async fn suspended(context: &Context, history: &[Record]) -> Result<Option<SuspendedRelease>, Failure> {
+pub(crate) async fn suspended(
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+) -> Result<Option<SuspendedRelease>, Failure> {
     if history.iter().any(|record| record.status == ReleaseStatus::Deployed) {
         return Ok(None);
     }
-    match context.services.cluster.suspended_release(&context.instance.id).await.map_err(cluster_failure)? {
-        Some(saved) if saved.is_forged && is_deleted(context).await => Ok(None),
-        Some(saved) if saved.is_forged => Err(not_authentic(context, "suspended")),
+    match env.cluster.suspended_release(&env.id).await.map_err(cluster_failure)? {
+        Some(saved) if saved.is_forged && intent.is_deletion_begun => Ok(None),
+        Some(saved) if saved.is_forged => Err(not_authentic(env, "suspended")),
         saved => Ok(saved),
     }
 }
 
 /// The same, but only if there is no revision at all.
-pub(super) async fn suspended_without_records(
-    context: &Context,
+pub(crate) async fn suspended_without_records(
+    env: &Environment,
+    intent: &Intent,
     history: &[Record],
 ) -> Result<Option<SuspendedRelease>, Failure> {
-    if history.is_empty() { suspended(context, history).await } else { Ok(None) }
+    if history.is_empty() { suspended(env, intent, history).await } else { Ok(None) }
 }
 
 /// The values that the release has from Helm and from its hooks.
-pub(super) fn values(history: &[Record], suspended: Option<SuspendedRelease>) -> (Map<String, Value>, Patches) {
+pub(crate) fn values(history: &[Record], suspended: Option<SuspendedRelease>) -> (Map<String, Value>, Patches) {
     match Record::identity_of(history) {
         Some(identity) => (identity.helm_values, Record::patches_of(history)),
         None => suspended.map(|it| (it.identity.helm_values, it.hook_values)).unwrap_or_default(),
@@ -90,11 +91,13 @@ pub(super) fn values(history: &[Record], suspended: Option<SuspendedRelease>) ->
 }
 
 /// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.
-pub(super) async fn save_for_resume(context: &Context, history: &[Record]) -> Result<bool, Failure> {
+pub(crate) async fn save_for_resume(
+    env: &Environment,
+    history: &[Record],
+    hook_values: Option<Patches>,
+) -> Result<bool, Failure> {
     let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
     let Some(mut release) = release else { return Ok(false) };
-    if let Some(values) = context.instance.data().valid_values() {
-        release.hook_values = values.patches().clone();
-    }
-    context.services.cluster.save_release_state(&context.instance.id, &release).await.map_err(cluster_failure)
+    release.hook_values = hook_values.unwrap_or(release.hook_values);
+    env.cluster.save_release_state(&env.id, &release).await.map_err(cluster_failure)
 }

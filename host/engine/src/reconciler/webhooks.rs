@@ -2,95 +2,50 @@
 //!
 //! Admission webhooks come and go with the module. A conversion stays with its definition: see decision 21.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 
-use barbless_cluster::{Cluster, Error};
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Interception;
-use barbless_domain::identity::ObjectRef;
+use barbless_domain::grant::needs::MissingPermission;
+use barbless_domain::grant::{Interception, Scope, Verb};
+use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::Rendered;
-use barbless_domain::webhook::registration::{Endpoint, configuration_name};
+use barbless_domain::webhook::registration::Endpoint;
 use barbless_domain::webhook::{WebhookKind, conversion};
 use serde_json::Value;
-use tokio::sync::watch;
 
-use super::Context;
-use super::hooks::denied;
-use super::instance::LoadedPackage;
-use super::release::cluster_failure;
+use self::run::Lists;
+use self::serve::ConcurrencyLimiter;
+use super::environment::registrar::ADMISSION;
+use super::environment::{Environment, cluster_failure, denied, locked};
+use super::gate::permissions;
+use super::hooks::HookRunner;
+use super::package::LoadedPackage;
 
 mod run;
-mod serve;
+pub(crate) mod serve;
 
-pub(super) use serve::Serving;
-
-const ADMISSION: [WebhookKind; 2] = [WebhookKind::Validating, WebhookKind::Mutating];
-
-/// Registers the webhooks of all modules of an operator.
-#[derive(Debug)]
-pub struct Registrar {
-    /// With the operator's own rights: a module's ServiceAccount needs none for webhook configurations.
-    cluster: Cluster,
-    namespace: String,
-    endpoint: Option<watch::Receiver<Endpoint>>,
-    /// What is or may be registered, so that a module without webhooks costs no request.
-    registered: Mutex<BTreeSet<ObjectRef>>,
+/// What a module keeps between requests.
+pub(crate) struct Webhooks {
+    env: Arc<Environment>,
+    runner: Arc<HookRunner>,
+    admissions: ConcurrencyLimiter,
+    /// Apart, because an admission may wait for a list that waits for a conversion.
+    conversions: ConcurrencyLimiter,
+    /// By group and plural, of the resources that its rules name.
+    kinds: Mutex<BTreeMap<(String, String), (Gvk, Scope)>>,
+    lists: Lists,
 }
 
-impl Registrar {
-    /// That of the operator of a namespace; one without HTTPS has no endpoint.
-    pub fn new(cluster: Cluster, namespace: &str, endpoint: Option<watch::Receiver<Endpoint>>) -> Self {
-        Self { cluster, namespace: namespace.to_owned(), endpoint, registered: Mutex::default() }
-    }
-
-    /// Takes over what earlier leaders registered; before any module starts.
-    pub async fn resume(&self) -> Result<(), Error> {
-        let (found, written) = self.cluster.refresh_webhooks(&self.namespace, self.endpoint().as_ref(), true).await?;
-        if let Err(error) = written {
-            tracing::warn!(error = error.chain(), "cannot update a webhook before its module runs");
-        }
-        locked(&self.registered).extend(found);
-        Ok(())
-    }
-
-    pub fn endpoint(&self) -> Option<Endpoint> {
-        self.endpoint.as_ref().map(|it| it.borrow().clone())
-    }
-
-    /// Removes the admission webhooks of a module.
-    pub async fn withdraw(&self, module: &str) -> Result<(), Error> {
-        for kind in ADMISSION {
-            self.configure(module, kind, None).await?;
-        }
-        Ok(())
-    }
-
-    async fn configure(&self, module: &str, kind: WebhookKind, configuration: Option<Value>) -> Result<(), Error> {
-        let object = kind.object(&configuration_name(&self.namespace, module));
-        match configuration {
-            Some(configuration) => {
-                // Before the write, whose answer may be lost.
-                locked(&self.registered).insert(object.clone());
-                Box::pin(self.cluster.put_webhooks(&object, &configuration)).await
-            }
-            None if self.has(&object) => Box::pin(self.cluster.delete_webhooks(&object)).await,
-            None => Ok(()),
-        }
-    }
-
-    fn has(&self, object: &ObjectRef) -> bool {
-        locked(&self.registered).contains(object)
+impl Webhooks {
+    pub(crate) fn new(runner: Arc<HookRunner>) -> Self {
+        let (admissions, conversions, kinds, lists) = Default::default();
+        Self { env: Arc::clone(&runner.env), runner, admissions, conversions, kinds, lists }
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Each change is one insertion or removal.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn endpoint(context: &Context) -> Result<Endpoint, Failure> {
-    context.instance.registrar.as_ref().and_then(|it| it.endpoint()).ok_or_else(|| {
+fn endpoint(env: &Environment) -> Result<Endpoint, Failure> {
+    env.instance.registrar.as_ref().and_then(|it| it.endpoint()).ok_or_else(|| {
         Failure::new("WebhooksNeedHttps", "the module has webhook bindings, and the operator has no HTTPS server")
             .hint("start the operator with --secure-listen")
     })
@@ -98,19 +53,19 @@ fn endpoint(context: &Context) -> Result<Endpoint, Failure> {
 
 /// Makes the module's webhook configurations those of the package in force. A webhook that is refused is left out, so that
 /// none outlives its grant.
-pub(super) async fn register(context: &Arc<Context>) -> Result<(), Failure> {
-    let package = context.instance.current()?;
+pub(crate) async fn register(webhooks: &Webhooks) -> Result<(), Failure> {
+    let package = webhooks.runner.packages.current()?;
     let mut refusal = None;
     for kind in ADMISSION {
-        let mut webhooks = Vec::new();
+        let mut admitted = Vec::new();
         for hook in &package.hooks {
             for (_, binding) in Vec::from_iter(hook.declaration.admissions().filter(|(own, _)| *own == kind)) {
                 let mut granted = Vec::new();
                 for resource in BTreeSet::from_iter(binding.resources()) {
-                    granted.push(interception(context, &package, kind, resource).await?);
+                    granted.push(interception(webhooks, &package, kind, resource).await?);
                 }
                 match granted.into_iter().collect() {
-                    Ok(granted) => webhooks.push((binding, granted)),
+                    Ok(granted) => admitted.push((binding, granted)),
                     Err::<_, Failure>(failure) => {
                         let message =
                             format!("hook '{}', webhook '{}': {}", hook.name(), binding.name, failure.message);
@@ -119,39 +74,57 @@ pub(super) async fn register(context: &Arc<Context>) -> Result<(), Failure> {
                 }
             }
         }
-        let configuration = match webhooks.as_slice() {
+        let configuration = match admitted.as_slice() {
             [] => None,
-            webhooks => Some(endpoint(context)?.configuration(context.instance.id.name(), kind, webhooks)),
+            admitted => Some(endpoint(&webhooks.env)?.configuration(webhooks.env.id.name(), kind, admitted)),
         };
-        if let Some(registrar) = &context.instance.registrar {
-            registrar.configure(context.instance.id.name(), kind, configuration).await.map_err(cluster_failure)?;
+        if let Some(registrar) = &webhooks.env.instance.registrar {
+            registrar.configure(webhooks.env.id.name(), kind, configuration).await.map_err(cluster_failure)?;
         }
     }
     refusal.map_or(Ok(()), Err)
 }
 
 /// Removes the module's webhook configurations. It needs no package.
-pub(super) async fn unregister(context: &Arc<Context>) -> Result<(), Failure> {
-    let Some(registrar) = &context.instance.registrar else { return Ok(()) };
-    registrar.withdraw(context.instance.id.name()).await.map_err(cluster_failure)
+pub(crate) async fn unregister(env: &Environment) -> Result<(), Failure> {
+    let Some(registrar) = &env.instance.registrar else { return Ok(()) };
+    registrar.withdraw(env.id.name()).await.map_err(cluster_failure)
+}
+
+/// Requires the permissions that registering would need, and returns the resources whose kind is unknown.
+pub(crate) async fn require_permissions(webhooks: &Webhooks) -> Result<Vec<String>, Failure> {
+    let (id, package) = (&webhooks.env.id, webhooks.runner.packages.current()?);
+    let (mut missing, mut unknown) = (Vec::new(), Vec::new());
+    for (kind, binding) in package.hooks.iter().flat_map(|hook| hook.declaration.admissions()) {
+        let verb = if kind == WebhookKind::Mutating { Verb::Mutate } else { Verb::Validate };
+        for (group, plural) in binding.resources() {
+            match Box::pin(webhooks.env.cluster.kind_of(group, plural)).await.map_err(cluster_failure)? {
+                Some((gvk, scope)) => {
+                    missing.extend(MissingPermission::of_webhook(id, &package.grant, verb, &gvk, scope))
+                }
+                None => unknown.push(format!("{plural}.{group}")),
+            }
+        }
+    }
+    permissions::require(&webhooks.env, &missing).map(|()| unknown)
 }
 
 /// What a webhook gets of a resource, or why nothing. The outer error says that this is not known.
 async fn interception(
-    context: &Context,
+    webhooks: &Webhooks,
     package: &LoadedPackage,
     kind: WebhookKind,
     (group, plural): (&str, &str),
 ) -> Result<Result<Interception, Failure>, Failure> {
-    let (kinds, key) = (&context.instance.serving.kinds, (group.to_owned(), plural.to_owned()));
+    let (kinds, key) = (&webhooks.kinds, (group.to_owned(), plural.to_owned()));
     let mut found = locked(kinds).get(&key).cloned();
     if found.is_none() {
-        found = Box::pin(context.services.cluster.kind_of(group, plural)).await.map_err(cluster_failure)?;
+        found = Box::pin(webhooks.env.cluster.kind_of(group, plural)).await.map_err(cluster_failure)?;
         locked(kinds).extend(found.clone().map(|found| (key, found)));
     }
     Ok(match found {
         Some((gvk, scope)) => {
-            Interception::of(&context.instance.id, &package.grant, kind, &gvk, plural, scope).map_err(denied)
+            Interception::of(&webhooks.env.id, &package.grant, kind, &gvk, plural, scope).map_err(denied)
         }
         None => Err(Failure::new("KindNotServed", format!("the cluster has no resource {plural} in group {group:?}"))
             .hint("add its CRD to crds/, or require the module that provides it")),
@@ -160,15 +133,15 @@ async fn interception(
 
 /// What becomes of `spec.conversion` in the definitions of a module.
 #[derive(Default)]
-pub(super) struct Conversions {
+pub(crate) struct Conversions {
     held: Vec<(ObjectRef, Value)>,
     dropped: Vec<(ObjectRef, Value)>,
 }
 
 impl Conversions {
     /// Puts the webhook into the definitions before they are applied: no version is ever served without its conversion.
-    pub(super) fn prepare(
-        context: &Context,
+    pub(crate) fn prepare(
+        env: &Environment,
         package: &LoadedPackage,
         definitions: &mut [Rendered],
     ) -> Result<Self, Failure> {
@@ -178,11 +151,11 @@ impl Conversions {
         for Rendered { object, .. } in definitions {
             let target = WebhookKind::Conversion.object(object["metadata"]["name"].as_str().unwrap_or_default());
             if hooks().flat_map(|hook| hook.conversions()).any(|it| it.crd_name == target.name) {
-                let part = endpoint(context)?.conversion(context.instance.id.name(), &target.name);
+                let part = endpoint(env)?.conversion(env.id.name(), &target.name);
                 // The check has found versions in `spec`, so it is an object.
                 object["spec"]["conversion"] = part["spec"]["conversion"].clone();
                 conversions.held.push((target, part));
-            } else if context.instance.registrar.as_ref().is_some_and(|it| it.has(&target)) {
+            } else if env.instance.registrar.as_ref().is_some_and(|it| it.has(&target)) {
                 conversions.dropped.push((target, conversion::successor(object)?));
             }
         }
@@ -190,8 +163,8 @@ impl Conversions {
     }
 
     /// After `manager` has applied the definitions, which has shown that they are the module's.
-    pub(super) async fn register(self, context: &Context, manager: &str) -> Result<(), Failure> {
-        let Some(registrar) = &context.instance.registrar else { return Ok(()) };
+    pub(crate) async fn register(self, env: &Environment, manager: &str) -> Result<(), Failure> {
+        let Some(registrar) = &env.instance.registrar else { return Ok(()) };
         for (target, part) in self.held {
             registrar.cluster.hold_conversion(&target, &part).await.map_err(cluster_failure)?;
         }

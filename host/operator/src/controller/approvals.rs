@@ -6,7 +6,7 @@ use barbless_cluster::SeenApplication;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::approval::Approval;
-use barbless_engine::reconciler::permission_approval::KnownApprovals;
+use barbless_engine::reconciler::KnownApprovals;
 use futures::StreamExt as _;
 
 use crate::shared::Shared;

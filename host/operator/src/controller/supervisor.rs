@@ -12,10 +12,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
 use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
-use barbless_engine::reconciler::instance::Grants;
-use barbless_engine::reconciler::permission_approval::ApprovalSource;
-use barbless_engine::reconciler::settings_from::SpecObserver;
-use barbless_engine::reconciler::{self, Handle, Instance, Services};
+use barbless_engine::reconciler::{self, ApprovalSource, Grants, Handle, Instance, Services, SpecObserver};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -149,7 +146,7 @@ impl Supervisor {
         });
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
         instance.approval_source = approval_source;
-        instance.approval.policy = reconciler::approval::Policy::Configured(self.shared.fleet.configuration());
+        instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
         instance.uid = Some(seen.uid.clone());
         let config = &self.shared.config;
         instance.in_operator_namespace = seen.id.namespace() == config.namespace && config.watch_namespace.is_none();

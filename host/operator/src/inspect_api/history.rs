@@ -6,7 +6,7 @@ use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges};
 use barbless_engine::format::text_of;
-use barbless_engine::reconciler::inspect::Inspection;
+use barbless_engine::reconciler::Inspection;
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;

@@ -8,8 +8,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_domain::run::{RunRecord, Sum};
 use barbless_engine::documents::{self, ApprovalPlan, Queue, Redacted, Scheduling};
-use barbless_engine::reconciler::inspect::{ADDON_OPERATOR, Inspection};
-use barbless_engine::reconciler::{self, Handle};
+use barbless_engine::reconciler::{self, ADDON_OPERATOR, Handle, Inspection};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use serde::Serialize;
@@ -78,7 +77,7 @@ async fn items_of(
 ) -> Result<Vec<Item>, Report> {
     let Query { scope, view, options } = query;
     let plan = match handle(replica, id).filter(|_| *view == View::Approval) {
-        Some(handle) => Some(documents::parse::<ApprovalPlan>(&Box::pin(handle.plan_pending_approval()).await?)?),
+        Some(handle) => Some(Box::pin(handle.plan_pending_approval()).await?),
         None => None,
     };
     let mut inspection = handle(replica, id).and_then(|handle| handle.inspect());

@@ -7,7 +7,7 @@ use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use barbless_domain::values;
 use barbless_engine::documents::{HookRequest, Run, SnapshotProjection, Usage, ValueDiff};
-use barbless_engine::reconciler::inspect::Inspection;
+use barbless_engine::reconciler::Inspection;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::{Recording, shown};
 

@@ -12,7 +12,7 @@ use barbless_domain::converge::{DesiredState, ModuleId};
 use barbless_domain::event::{Desired, Failure, RefusedRequest};
 use barbless_domain::package::nearest;
 use barbless_domain::values::{SETTINGS, effective_settings};
-use barbless_engine::reconciler::settings;
+use barbless_engine::reconciler::latest_settings;
 use barbless_engine::report::failure_of;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -149,7 +149,7 @@ async fn judge(
         );
     };
     let written = spec.settings.clone().unwrap_or_else(|| json!({}));
-    let (version, settings) = settings::latest(&shared.services.sandbox, package, spec.version, written).await?;
+    let (version, settings) = latest_settings(&shared.services.sandbox, package, spec.version, written).await?;
     // Rules that compare say nothing about the settings of another version.
     let comparable = seen.filter(|it| it.desired.recorded.version.as_ref() == Some(&it.desired.version));
     effective_settings(package, &settings, comparable.and_then(|it| it.applied.as_ref()))

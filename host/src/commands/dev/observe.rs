@@ -3,8 +3,7 @@
 use barbless_cluster::{ApplicationEvent, Cluster, MalformedApplication, SeenApplication};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
-use barbless_engine::reconciler::Handle;
-use barbless_engine::reconciler::settings_from::SpecObserver;
+use barbless_engine::reconciler::{Handle, SpecObserver};
 use futures::StreamExt as _;
 
 /// Tells the loop what the `Application` says, and the users of others that nobody looks after them.

@@ -7,7 +7,7 @@ use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::package::{Manifest, Package};
 use barbless_domain::release::conflict;
 use barbless_engine::bundle::platform::read_package;
-use barbless_engine::reconciler::settings;
+use barbless_engine::reconciler::latest_settings;
 use barbless_engine::report::{Exit, Report, failure_of};
 use barbless_sandbox::Sandbox;
 use serde::Deserialize as _;
@@ -53,7 +53,7 @@ pub(super) async fn prepare(
             ModuleConfigSpec::deserialize(&config["spec"]).map_err(|it| at(Report::of("BadModuleConfig", &it)))?;
         said.maintenance = spec.maintenance.is_some();
         if args.settings.is_none() {
-            let converted = settings::latest(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;
+            let converted = latest_settings(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;
             said.settings = converted.map_err(|failure| at(failure.into()))?.1;
         }
     }

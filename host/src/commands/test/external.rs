@@ -2,7 +2,7 @@
 
 use barbless_cluster::Cluster;
 use barbless_domain::external::{Collection, Kind, Request, Response};
-use barbless_engine::reconciler::external::read;
+use barbless_engine::reconciler::read_cluster;
 use barbless_sandbox::{PendingResponse, Recorded, Responder};
 use serde_json::Value;
 
@@ -50,7 +50,7 @@ impl<'a> CaseResponder<'a> {
                     .map_or_else(Response::Failed, Response::Objects)
             }
             Request::ApiVersions | Request::Kinds(_) => {
-                let mut response = read(self.discovery, request).await;
+                let mut response = read_cluster(self.discovery, request).await;
                 self.objects.iter().for_each(|object| add_kind(&mut response, request, object));
                 response
             }

@@ -11,7 +11,7 @@ use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
 use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values::Values;
-use barbless_engine::reconciler::test_runner::HookTestRunner;
+use barbless_engine::reconciler::HookTestRunner;
 use serde_json::Value;
 
 use super::case::{Case, Given};

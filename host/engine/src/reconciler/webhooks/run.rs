@@ -12,39 +12,42 @@ use barbless_domain::webhook::{Reply, Review, WebhookKind};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
-use super::locked;
+use super::Webhooks;
 use crate::progress::Notice;
-use crate::reconciler::instance::LoadedPackage;
-use crate::reconciler::{Context, dry_run, hooks};
+use crate::reconciler::bindings::listing::listed;
+use crate::reconciler::environment::locked;
+use crate::reconciler::hooks;
+use crate::reconciler::hooks::external::Granted;
+use crate::reconciler::package::LoadedPackage;
 use crate::run_store::shown;
 
 /// How long after the deadline the sandbox may take to end a run, which then has a record.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// Lists that stand in for snapshots, by hook and binding, each with the moment when it was begun.
-pub(super) type Lists = Mutex<BTreeMap<(String, String), Arc<(Instant, OnceCell<SnapshotState>)>>>;
+pub(crate) type Lists = Mutex<BTreeMap<(String, String), Arc<(Instant, OnceCell<SnapshotState>)>>>;
 
 /// One request to a module.
-pub(super) struct Call<'a> {
-    pub(super) context: &'a Context,
-    pub(super) package: &'a Arc<LoadedPackage>,
-    pub(super) deadline: Instant,
+pub(crate) struct Call<'a> {
+    pub(crate) webhooks: &'a Webhooks,
+    pub(crate) package: &'a Arc<LoadedPackage>,
+    pub(crate) deadline: Instant,
 }
 
 impl Call<'_> {
-    pub(super) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
+    pub(crate) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
         timeout_at(self.deadline + GRACE, self.recorded(hook, review)).await.unwrap_or_else(|_| {
             Err(Failure::new("HookTimedOut", format!("hook '{hook}': did not finish in time")).hint("try again"))
         })
     }
 
     async fn recorded(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
-        let Self { context, package, deadline } = *self;
+        let Self { webhooks, package, deadline } = *self;
         let Some((declaration, component)) = package.declaration(hook).zip(package.components.get(hook)) else {
             return Err(Failure::new("InternalError", format!("no component has a hook '{hook}'")));
         };
         let kind = review.kind;
-        let (mut input, outline) = hooks::input(context, package, hook, Trigger::Review(review), 1);
+        let (mut input, outline) = hooks::input(&webhooks.runner, package, hook, Trigger::Review(review), 1);
         for binding in declaration.kubernetes() {
             let watched = input.snapshots.remove(&binding.name);
             input.snapshots.insert(binding.name.clone(), self.snapshot(kind, declaration, binding, watched).await);
@@ -53,7 +56,7 @@ impl Call<'_> {
         let usual = component.prepared.limits();
         let left = u64::try_from(deadline.duration_since(Instant::now()).as_millis()).unwrap_or(u64::MAX);
         let limits = GuestLimits { wall_ms: usual.wall_ms.min(left), log_bytes: WEBHOOK_LOG_BYTES, ..usual.clone() };
-        let responder = crate::reconciler::external::Granted::new(context, package);
+        let responder = Granted::new(&webhooks.env, package);
         let (mut outcome, exchanges) = component.prepared.with_limits(&limits).run_with(&input, &responder).await;
 
         let (end, logged) = (outcome.end.clone(), !outcome.log.is_empty());
@@ -62,9 +65,9 @@ impl Call<'_> {
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
         let record =
-            hooks::record(context, (package, component), (&input, exchanges), outline, end, outcome, Vec::new());
+            hooks::record(&webhooks.env, (package, component), (&input, exchanges), outline, end, outcome, Vec::new());
         if logged || reply.is_none() {
-            context.notice(Notice::Ran(Arc::clone(&record)));
+            webhooks.env.notice(Notice::Ran(Arc::clone(&record)));
         }
         // Whoever made the request reads this.
         let texts = match &mut reply {
@@ -92,7 +95,7 @@ impl Call<'_> {
         binding: &KubernetesBinding,
         watched: Option<SnapshotState>,
     ) -> SnapshotState {
-        let (lists, key) = (&self.context.instance.serving.lists, (hook.name.clone(), binding.name.clone()));
+        let (lists, key) = (&self.webhooks.lists, (hook.name.clone(), binding.name.clone()));
         if let Some(ready @ SnapshotState::Ready(_)) = watched {
             locked(lists).remove(&key);
             return ready;
@@ -106,7 +109,7 @@ impl Call<'_> {
             Arc::clone(lists.entry(key).or_insert_with(|| Arc::new((Instant::now(), OnceCell::new()))))
         };
         let listing = || async {
-            match Box::pin(dry_run::listed(self.context, self.package, hook, binding)).await {
+            match Box::pin(listed(&self.webhooks.runner.bindings, self.package, hook, binding)).await {
                 Ok(mut store) => store.view(),
                 Err(failure) => SnapshotState::NotSynchronised(failure.message),
             }

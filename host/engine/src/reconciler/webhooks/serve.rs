@@ -1,14 +1,11 @@
 //! Answers a request to a webhook of a module, beside its loop and its queues.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Bytes;
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Scope;
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::Gvk;
 use barbless_domain::limits::{CONVERSION_TIMEOUT, WEBHOOK_REQUEST_NODES, WEBHOOK_REQUESTS, WEBHOOK_RUNS};
 use barbless_domain::webhook::conversion::Chain;
 use barbless_domain::webhook::registration::Route;
@@ -18,24 +15,12 @@ use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use super::interception;
-use super::run::{Call, Lists};
+use super::run::Call;
+use super::{Webhooks, interception};
 use crate::nodes::Nodes;
 use crate::process::blocking;
-use crate::reconciler::Handle;
 
-/// What a module keeps between requests.
-#[derive(Default)]
-pub(in crate::reconciler) struct Serving {
-    admissions: ConcurrencyLimiter,
-    /// Apart, because an admission may wait for a list that waits for a conversion.
-    conversions: ConcurrencyLimiter,
-    /// By group and plural, of the resources that its rules name.
-    pub(super) kinds: Mutex<BTreeMap<(String, String), (Gvk, Scope)>>,
-    pub(super) lists: Lists,
-}
-
-struct ConcurrencyLimiter {
+pub(crate) struct ConcurrencyLimiter {
     waiting: Semaphore,
     working: Arc<Semaphore>,
 }
@@ -74,17 +59,13 @@ fn parse(body: &[u8]) -> Result<Value, Failure> {
     Ok(review.get_mut("request").map(Value::take).unwrap_or_default())
 }
 
-impl Handle {
+impl Webhooks {
     /// Answers an AdmissionReview or a ConversionReview; nothing while no package is in force.
-    pub async fn review(&self, route: &Route, body: Bytes) -> Option<Response> {
-        let context = self.context.upgrade()?;
-        let package = context.instance.current().ok()?;
+    pub(crate) async fn review(&self, route: &Route, body: Bytes) -> Option<Response> {
+        let package = self.runner.packages.current().ok()?;
         // An answer with a reason beats the time-out of the API server.
-        let call = |timeout: Duration| Call {
-            context: &context,
-            package: &package,
-            deadline: Instant::now() + timeout * 4 / 5,
-        };
+        let call =
+            |timeout: Duration| Call { webhooks: self, package: &package, deadline: Instant::now() + timeout * 4 / 5 };
         if route.kind == WebhookKind::Conversion {
             let converted = call(CONVERSION_TIMEOUT).convert(&route.name, body).await;
             return Some(converted.map_or_else(Response::Unconverted, Response::Converted));
@@ -109,15 +90,15 @@ impl Call<'_> {
         binding: &AdmissionBinding,
         body: Bytes,
     ) -> Result<Response, Failure> {
-        let (request, _turn) = self.context.instance.serving.admissions.enter(body, self.deadline).await?;
+        let (request, _turn) = self.webhooks.admissions.enter(body, self.deadline).await?;
         let asked = &request["resource"];
         let resource =
             binding.resources().find(|(group, plural)| asked["group"] == *group && asked["resource"] == *plural);
         let Some(resource) = resource else { return Ok(Response::Skipped) };
-        if !interception(self.context, self.package, kind, resource).await?.is_ok_and(|it| it.covers(&request)) {
+        if !interception(self.webhooks, self.package, kind, resource).await?.is_ok_and(|it| it.covers(&request)) {
             return Ok(Response::Skipped);
         }
-        if self.context.instance.data().valid_values().is_none() {
+        if self.webhooks.runner.packages.data().valid_values().is_none() {
             return Err(
                 Failure::new("SettingsInvalid", "the module has no valid settings").hint("see its ModuleConfig")
             );
@@ -128,7 +109,7 @@ impl Call<'_> {
     }
 
     async fn convert(&self, crd_name: &str, body: Bytes) -> Result<Vec<Value>, Failure> {
-        let (request, _turn) = self.context.instance.serving.conversions.enter(body, self.deadline).await?;
+        let (request, _turn) = self.webhooks.conversions.enter(body, self.deadline).await?;
         let mut chain = Chain::new(self.package.hooks.iter().map(|hook| &hook.declaration), crd_name, request)?;
         while let Some((hook, review)) = chain.ask() {
             let Reply::Converted(objects) = Box::pin(self.run(hook, Arc::new(review))).await? else {

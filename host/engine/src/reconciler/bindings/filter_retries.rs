@@ -1,0 +1,44 @@
+//! The objects of a cluster-wide binding whose filter failed. They are retried, because a filter can also fail by timing out.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use barbless_domain::limits::{FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, FILTER_RETRY_OBJECTS};
+use barbless_domain::snapshot::key_of;
+use serde_json::Value;
+use tokio::time::Instant;
+
+#[derive(Default)]
+pub(crate) struct FilterRetries(BTreeMap<(String, String), Retry>);
+
+struct Retry {
+    object: Value,
+    pause: Duration,
+    due: Instant,
+}
+
+impl FilterRetries {
+    /// Schedules a retry. Returns whether the object was added, and should be reported.
+    pub(crate) fn failed(&mut self, object: &Value) -> bool {
+        let key = key_of(object);
+        let pause = match self.0.get(&key) {
+            Some(retry) => (retry.pause * 2).min(FILTER_PAUSE_MAX),
+            None if self.0.len() < FILTER_RETRY_OBJECTS => FILTER_PAUSE_FIRST,
+            None => return false,
+        };
+        self.0.insert(key, Retry { object: object.clone(), pause, due: Instant::now() + pause }).is_none()
+    }
+
+    pub(crate) fn forget(&mut self, object: &Value) {
+        if !self.0.is_empty() {
+            self.0.remove(&key_of(object));
+        }
+    }
+
+    /// Waits for the next retry; returns nothing at once if there is none.
+    pub(crate) async fn due(&self) -> Option<Value> {
+        let retry = self.0.values().min_by_key(|retry| retry.due)?;
+        tokio::time::sleep_until(retry.due).await;
+        Some(retry.object.clone())
+    }
+}

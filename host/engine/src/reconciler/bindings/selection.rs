@@ -1,0 +1,111 @@
+//! The objects of a kubernetes binding: what it selects, as far as its package may see them.
+
+use std::sync::Arc;
+
+use barbless_cluster::{Observation, WatchSpec};
+use barbless_domain::event::Failure;
+use barbless_domain::grant::{self, Scope};
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, LabelSelector};
+use barbless_domain::identity::Gvk;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use serde_json::Value;
+
+use super::{Trouble, not_synchronised};
+use crate::reconciler::environment::Environment;
+use crate::reconciler::package::LoadedPackage;
+
+/// What a binding watches. The grant has allowed it.
+pub(crate) struct Selection {
+    package: Arc<LoadedPackage>,
+    spec: WatchSpec,
+    /// Empty for all.
+    namespaces: Vec<String>,
+    namespace_labels: Option<Box<LabelSelector>>,
+}
+
+/// Whether others who select the same may use the same watch.
+#[derive(Clone, Copy)]
+pub(crate) enum Sharing {
+    Shared,
+    Alone,
+}
+
+impl Selection {
+    pub(crate) async fn of(
+        env: &Environment,
+        package: &Arc<LoadedPackage>,
+        hook: &HookDeclaration,
+        binding: &KubernetesBinding,
+    ) -> Result<Self, Failure> {
+        let id = &env.id;
+        let gvk = Gvk::parse(&binding.api_version, &binding.kind)
+            .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
+        let scope = match env.cluster.resolve(&gvk).await {
+            Ok(resource) => resource.scope,
+            // A watch of all namespaces would take a cluster-scoped kind as well, so nothing is guessed.
+            Err(error) if id.is_module() => {
+                let trouble = Trouble::Watch(format!("{}: {}", error.reason(), error.chain()));
+                return Err(not_synchronised(&format!("{}/{}", hook.name, binding.name), &trouble));
+            }
+            // The watch looks the kind up again; until then it counts as namespaced, which only narrows what is seen.
+            Err(_) => Scope::Namespaced,
+        };
+        // When the package was loaded the kind may not have been served yet, so the grant is asked again.
+        allows_watch(env, package, &hook.name, binding, &gvk, scope)?;
+        let namespaces = match scope {
+            Scope::Cluster => Vec::new(),
+            Scope::Namespaced if id.is_module() => binding.namespace_names.clone(),
+            Scope::Namespaced => vec![id.namespace().to_owned()],
+        };
+        let spec = WatchSpec {
+            gvk,
+            // One namespace is the work of the API server, several are ours.
+            namespace: namespaces.first().filter(|_| namespaces.len() == 1).cloned(),
+            names: binding.name_selector.clone(),
+            labels: binding.label_selector.clone(),
+            fields: binding.field_selector.clone(),
+        };
+        Ok(Self { package: Arc::clone(package), spec, namespaces, namespace_labels: binding.namespace_labels.clone() })
+    }
+
+    /// Watches it. The stream has no end.
+    pub(crate) fn observe<'a>(&'a self, env: &'a Environment, sharing: Sharing) -> BoxStream<'a, Observation> {
+        let (cluster, spec) = (&env.cluster, self.spec.clone());
+        let all = match (&self.namespace_labels, sharing) {
+            (Some(labels), _) => cluster.observe_in_namespaces(spec, &self.namespaces, labels).boxed(),
+            (None, Sharing::Shared) => cluster.observe(spec).boxed(),
+            (None, Sharing::Alone) => cluster.observe_alone(spec).boxed(),
+        };
+        let selected = all.filter_map(move |seen| {
+            std::future::ready(match seen {
+                Observation::Listed(object) if !self.has(env, &object) => None,
+                // It may have been in sight before this change.
+                Observation::Applied(object) if !self.has(env, &object) => Some(Observation::Deleted(object)),
+                seen => Some(seen),
+            })
+        });
+        selected.boxed()
+    }
+
+    fn has(&self, env: &Environment, object: &Value) -> bool {
+        let namespace = &object["metadata"]["namespace"];
+        (self.namespaces.is_empty() || self.namespaces.iter().any(|name| namespace == name))
+            && grant::sees(&env.id, &self.package.grant, &self.spec.gvk, object)
+    }
+}
+
+/// Asks the grant for a kubernetes binding.
+fn allows_watch(
+    env: &Environment,
+    package: &LoadedPackage,
+    hook: &str,
+    binding: &KubernetesBinding,
+    gvk: &Gvk,
+    scope: Scope,
+) -> Result<(), Failure> {
+    grant::allows_binding(&env.id, &package.grant, binding, gvk, scope).into_result().map_err(|denial| {
+        let message = format!("hook '{hook}', binding '{}': {}: {}", binding.name, denial.what, denial.why);
+        Failure::new(&denial.reason, message).hint(denial.hint)
+    })
+}

@@ -1,0 +1,277 @@
+//! Performs effects without changing the release, one at a time and at one moment.
+//!
+//! Hooks run for real and are told that it is a dry run. The values that they set reach the next hook, and their operations
+//! are checked and tried. A plan is kept instead of applied.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use barbless_domain::effect::Effect;
+use barbless_domain::event::{Answer, Event, Failure};
+use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::input::ApplicationInput;
+use barbless_domain::pipeline::{App, Order, Turn};
+use barbless_domain::queue::{Ticket, Time};
+use barbless_domain::release::ReleaseAction;
+use barbless_domain::release::conflict::Rule;
+use barbless_domain::values::Computed;
+use serde_json::Value;
+
+use super::effects::{act, done, words};
+use super::{Parts, Performer, run_loop};
+use crate::reconciler::bindings::listing;
+use crate::reconciler::environment::instance::Instance;
+use crate::reconciler::environment::services::Services;
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hooks::preview::{self, DryRunHook};
+use crate::reconciler::package::load;
+use crate::reconciler::package::requirements::check_requirements;
+use crate::reconciler::release::planning::{Planned, planned};
+use crate::reconciler::release::{crds, rollback};
+use crate::reconciler::webhooks;
+use crate::state::{Changes, State};
+
+/// What came of it.
+#[derive(Debug, Default)]
+pub struct DryRun {
+    /// Runs of hooks, in order.
+    pub runs: Vec<DryRunHook>,
+    /// Hooks that run after the apply.
+    pub after: Vec<String>,
+    /// The plan is carried out: there is something to apply.
+    pub applies: bool,
+    /// The plan, if it came so far.
+    pub planned: Option<Planned>,
+    /// The conflict rules of its apply.
+    pub rules: Vec<Rule>,
+    /// Why it did not.
+    pub failure: Option<Failure>,
+    /// The values at the end.
+    pub values: Arc<Value>,
+    /// The effective settings.
+    pub settings: Arc<Value>,
+}
+
+/// What a dry run is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// Predict a reconciliation. A first installation ends where it would apply, because later hooks would find nothing.
+    /// After an upgrade, they run against the cluster as it is.
+    Plan,
+    /// Reach every hook and template, despite failing hooks and unmet requirements. A module's CRDs are installed.
+    Survey,
+    /// Activate the package. A module's CRDs are installed.
+    Load,
+}
+
+pub(super) struct DryRunPerformer {
+    pub(super) parts: Arc<Parts>,
+    pub(super) result: DryRun,
+    goal: Goal,
+    moment: Time,
+    events: VecDeque<Event>,
+    effects: VecDeque<Effect>,
+    /// Whether each object that an operation has changed exists afterwards.
+    changed: BTreeMap<ObjectRef, bool>,
+}
+
+/// A loop that a command drives.
+pub(super) struct DryRunLoop {
+    pub(super) state: Changes,
+    pub(super) performer: DryRunPerformer,
+}
+
+impl DryRunLoop {
+    pub(super) fn new(services: Arc<Services>, instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
+        let ((_, state), moment) = (State::new(App::new(instance.id.clone())), instance.now());
+        // The scheduler would enable a module.
+        let enabled = instance.id.is_module().then(|| Event::Requirements(Vec::new()));
+        let events = [Event::Input(Box::new(input))].into_iter().chain(enabled).collect();
+        let (parts, (result, effects, changed)) = (Parts::without_inbox(services, instance), Default::default());
+        Self { state, performer: DryRunPerformer { parts, result, goal, moment, events, effects, changed } }
+    }
+
+    /// Runs until nothing is left to do, and returns the first failure.
+    pub(super) async fn feed(&mut self, event: Event) -> Result<(), Failure> {
+        self.performer.events.push_back(event);
+        let env = Arc::clone(&self.performer.parts.env);
+        Box::pin(run_loop(&env, &self.state, &mut self.performer)).await;
+        self.performer.result.failure.take().map_or(Ok(()), Err)
+    }
+
+    /// Gives a module a turn, in place of the scheduler. An application needs none, and proceeds by itself.
+    pub(super) async fn proceed(&mut self, order: Order) -> Result<(), Failure> {
+        let turn = Event::Turn(Some(Turn { ticket: Ticket(0), order, failures: 0 }));
+        self.feed(if self.performer.parts.env.id.is_module() { turn } else { Event::Tick }).await
+    }
+
+    pub(super) async fn reconcile(&mut self) -> Result<(), Failure> {
+        let platform = Arc::new(self.performer.parts.env.services.platform.borrow().clone());
+        self.proceed(Order::Run(platform)).await
+    }
+}
+
+/// Predicts a reconciliation.
+///
+/// # Assumptions
+/// The cluster of the services cannot be written to, see `barbless_cluster::harmless`.
+pub async fn dry_run(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> DryRun {
+    let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
+    let mut failure = run.reconcile().await.err();
+    let (DryRunPerformer { parts, mut result, .. }, intent) = (run.performer, run.state.read(App::intent));
+    if let Some(planned) = &result.planned {
+        let refusal = if result.applies { Box::pin(planned.admit(&parts.release, &intent)).await.err() } else { None };
+        let rules = planned.conflict_rules(&intent);
+        failure = failure.or_else(|| refusal.as_ref().and_then(Answer::failure).or(rules.as_ref().err()).cloned());
+        result.rules = rules.unwrap_or_default();
+    }
+    let Computed { values, settings, .. } = parts.packages.documents();
+    DryRun { failure, values, settings, ..result }
+}
+
+impl Performer for DryRunPerformer {
+    async fn next_event(&mut self, state: &Changes) -> Option<Event> {
+        if let Some(event) = self.events.pop_front() {
+            return Some(event);
+        }
+        let effect = self.effects.pop_front()?;
+        let ticket = effect.ticket()?;
+        let answer = Box::pin(self.answer(effect, state)).await.unwrap_or_else(Some)?;
+        self.result.failure = self.result.failure.take().or_else(|| answer.failure().cloned());
+        Some(Event::Answered(ticket, answer))
+    }
+
+    /// Time stands still, so nothing is retried.
+    fn begin_step(&mut self, _: &Event) -> Time {
+        self.moment
+    }
+
+    fn perform(&mut self, effects: Vec<Effect>, _: &Changes) {
+        self.effects.extend(effects.into_iter().filter(|effect| effect.ticket().is_some()));
+    }
+}
+
+impl DryRunPerformer {
+    /// `None` ends the dry run.
+    async fn answer(&mut self, effect: Effect, state: &Changes) -> Result<Option<Answer>, Answer> {
+        let (parts, goal, intent) = (Arc::clone(&self.parts), self.goal, state.read(App::intent));
+        let Parts { env, packages, release, .. } = &*parts;
+        Ok(Some(match effect {
+            Effect::Deploy { .. }
+            | Effect::Load { .. }
+            | Effect::Adopt { .. }
+            | Effect::Configure { .. }
+            | Effect::CheckEnabled { .. } => act(Arc::clone(&parts), intent, effect, Stop::default()).await,
+            Effect::CheckRequirements { .. } => match check_requirements(packages).0 {
+                _ if goal == Goal::Load => return Ok(None),
+                unmet if goal == Goal::Survey || unmet.is_empty() => Answer::Requirements(Vec::new()),
+                unmet => {
+                    let hint = "install the required dependencies, or use another version of the package";
+                    Failure::new("RequirementsNotMet", unmet.join("\n")).hint(hint).into()
+                }
+            },
+            Effect::EnsureCrds { .. } if goal != Goal::Plan => {
+                // The scope of the module's own kinds is known only with its CRDs, so a survey checks its bindings again.
+                env.instance.auto_grant.iter().for_each(|it| it.findings().granted.clear());
+                Box::pin(crds::ensure(release)).await?;
+                if goal == Goal::Survey {
+                    Box::pin(load::load(packages, &intent, &intent.desired.version)).await?;
+                    load::adopt(packages, &intent)?;
+                }
+                Answer::Done
+            }
+            Effect::StartBindings { .. } => match listing::snapshots(&parts.bindings).await {
+                Err(failure) if goal == Goal::Survey => self.note_gap(failure.message),
+                listed => done(listed),
+            },
+            Effect::SetWebhooks { registered, .. } => {
+                if registered && goal == Goal::Survey {
+                    for resource in webhooks::require_permissions(&parts.webhooks).await? {
+                        self.note_gap(format!("the kind of {resource} is unknown"));
+                    }
+                }
+                Answer::Registered(registered)
+            }
+            // A readiness probe would find nothing.
+            Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
+            Effect::RunHook { hook, trigger, attempt, .. } => {
+                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut self.changed)).await?;
+                self.keep(run)
+            }
+            Effect::Render { maintenance, take_over, .. } => {
+                let planned = Box::pin(planned(release, &intent, maintenance, take_over)).await?;
+                let (facts, is_install) = (planned.facts(), planned.plan.action == ReleaseAction::Install);
+                (self.result.planned, self.result.applies, self.result.failure) = (Some(planned), is_install, None);
+                if is_install && goal == Goal::Plan {
+                    self.result.after = state.read(|app| hooks_at(app, Stage::AfterHelm));
+                    return Ok(None);
+                }
+                Answer::Rendered(facts)
+            }
+            Effect::Apply { .. } => {
+                self.result.applies = true;
+                Answer::Done
+            }
+            // A rollback holds, and its objects have to be restored.
+            Effect::Rollback { revision, .. } => {
+                let Some(rendered) = self.result.planned.take() else { return Ok(None) };
+                let planned = Box::pin(rollback::restoration(release, &intent, rendered, revision)).await?;
+                (self.result.planned, self.result.applies) = (Some(planned), true);
+                Answer::Done
+            }
+            Effect::ClearApproval { .. } => Answer::ApprovalCleared,
+            Effect::PersistSuspension { step, .. } => Answer::Persisted(step),
+            // A survey passes these on its way through the delete hooks.
+            Effect::PersistDeletion { .. }
+            | Effect::Uninstall { .. }
+            | Effect::StopBindings { .. }
+            | Effect::Purge { .. }
+            | Effect::Undeploy { .. }
+            | Effect::RemoveFinalizer { .. } => Answer::Done,
+            Effect::EnsureCrds { .. }
+            | Effect::CheckDrift { .. }
+            | Effect::CorrectDrift { .. }
+            | Effect::PinRollback { .. }
+            | Effect::SettleRollback { .. }
+            | Effect::Signal(_)
+            | Effect::Warn(_)
+            | Effect::Cancel { .. }
+            | Effect::WriteStatus(_) => {
+                Failure::new("InternalError", format!("a dry run cannot {}", words(&effect))).into()
+            }
+        }))
+    }
+
+    fn keep(&mut self, run: DryRunHook) -> Answer {
+        let answer = match &run.failure {
+            // A denied operation is shown, and the rest is predicted as if it had been granted.
+            None => Answer::HookRan { values_changed: run.before != run.after },
+            Some(failure) if self.goal == Goal::Survey => {
+                self.note_gap(format!("hook '{}' failed with {}", run.hook, failure.reason))
+            }
+            // It may miss what the apply would have made: it gets its chance then.
+            Some(_) if run.trigger == Trigger::Lifecycle(Stage::AfterHelm) => {
+                self.result.after.push(run.hook);
+                return Answer::HookRan { values_changed: false };
+            }
+            Some(failure) => Answer::Failed(failure.clone()),
+        };
+        self.result.runs.push(run);
+        answer
+    }
+
+    /// Notes why a survey may miss permissions, and lets it continue.
+    fn note_gap(&self, mut why: String) -> Answer {
+        let instance = &self.parts.env.instance;
+        instance.redactor.redact(&mut why);
+        if let Some(auto_grant) = &instance.auto_grant {
+            auto_grant.findings().gaps.insert(why);
+        }
+        Answer::Done
+    }
+}
+
+pub(super) fn hooks_at(app: &App, stage: Stage) -> Vec<String> {
+    app.loaded().map(|loaded| loaded.hooks_at(stage)).unwrap_or_default()
+}

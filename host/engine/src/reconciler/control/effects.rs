@@ -1,0 +1,161 @@
+//! Calls the part of the reconciler that an effect is for.
+
+use std::convert::identity;
+use std::future::ready;
+use std::sync::Arc;
+
+use barbless_domain::effect::Effect;
+use barbless_domain::event::Answer;
+use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::input::Intent;
+use barbless_domain::pipeline::DeletionStep;
+use futures::future::BoxFuture;
+use futures::{FutureExt as _, TryFutureExt as _};
+
+use super::Parts;
+use super::status::{persist_deletion, persist_suspension};
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::gate::clear_approval;
+use crate::reconciler::package::load;
+use crate::reconciler::package::requirements::check_enabled;
+use crate::reconciler::package::values::configure;
+use crate::reconciler::release::{apply, crds, drift, planning, removal, rollback, terminating};
+use crate::reconciler::{bindings, hooks, webhooks};
+
+pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
+    result.map_or_else(Into::into, |()| Answer::Done)
+}
+
+/// Performs an effect that has a ticket.
+pub(super) async fn act(parts: Arc<Parts>, intent: Intent, effect: Effect, stop: Stop) -> Answer {
+    // These only read, or write with a precondition, so they can be dropped at any point: a registry that hangs does not hold
+    // up a newer request.
+    let is_droppable = matches!(
+        effect,
+        Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. } | Effect::CorrectDrift { .. }
+    );
+    let work = work(&parts, &intent, effect, &stop);
+    if is_droppable { stop.token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled) } else { work.await }
+}
+
+/// Each effect is a future of its own on the heap: together they would be a very large one.
+fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop) -> BoxFuture<'a, Answer> {
+    let (Parts { env, packages, bindings, runner, release, .. }, token) = (parts, &stop.token);
+    match effect {
+        Effect::Deploy { version, .. } => Box::pin(async move {
+            terminating::mark_unavailable_package(env, intent, done(load::deploy(packages, &version).await)).await
+        }),
+        Effect::Load { version, .. } => Box::pin(async move {
+            let answer = load::load(packages, intent, &version).await.map_or_else(identity, Answer::Loaded);
+            terminating::mark_unavailable_package(env, intent, answer).await
+        }),
+        Effect::Adopt { .. } => {
+            release.cache().planned = None;
+            Box::pin(ready(done(load::adopt(packages, intent))))
+        }
+        Effect::Configure { settings, .. } => Box::pin(configure(packages, intent, settings).map(done)),
+        Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, token)),
+        Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
+        Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
+            let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
+            let answer = hooks::run(runner, &hook, trigger, attempt, stop).await.unwrap_or_else(Answer::Failed);
+            if deletes && answer.failure().is_some() {
+                Box::pin(terminating::report(env, intent)).await;
+            }
+            answer
+        }),
+        Effect::Render { maintenance, take_over, .. } => Box::pin(async move {
+            planning::render(release, intent, maintenance, take_over)
+                .await
+                .map_or_else(Answer::Failed, Answer::Rendered)
+        }),
+        Effect::Apply { .. } => Box::pin(apply::apply(release, intent, token).map(done)),
+        Effect::CheckDrift { .. } => {
+            Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
+        }
+        Effect::CorrectDrift { edits, .. } => {
+            Box::pin(
+                async move { drift::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
+            )
+        }
+        Effect::ClearApproval { id, .. } => Box::pin(async move {
+            clear_approval(env, &id).await;
+            Answer::ApprovalCleared
+        }),
+        Effect::PinRollback { .. } => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),
+        Effect::Rollback { revision, .. } => Box::pin(rollback::roll_back(release, intent, revision, token)),
+        Effect::SettleRollback { revision, .. } => Box::pin(rollback::settle_rollback(env, revision).map(done)),
+        Effect::Uninstall { skip_hooks, .. } => {
+            Box::pin(removal::uninstall(release, intent, skip_hooks, token).map(done))
+        }
+        Effect::Purge { .. } => Box::pin(removal::purge(release, intent).map(done)),
+        Effect::Undeploy { .. } => Box::pin(async move {
+            bindings.stop().await;
+            release.cache().planned = None;
+            load::undeploy(packages);
+            Answer::Done
+        }),
+        Effect::PersistDeletion { step, .. } => Box::pin(persist_deletion(parts, step).map(done)),
+        Effect::PersistSuspension { step, .. } => Box::pin(async move {
+            let skips_hooks = env.id.is_module() && intent.desired.skip_delete_hooks;
+            if step == Some(DeletionStep::BeforeHooks)
+                && let Err(answer) = Box::pin(removal::check_data_loss(env, intent, skips_hooks)).await
+            {
+                return answer;
+            }
+            persist_suspension(parts, step).await
+        }),
+        Effect::RemoveFinalizer { .. } => Box::pin(removal::remove_finalizer(env, intent).map(done)),
+        Effect::CheckEnabled { platform, .. } => Box::pin(async move {
+            check_enabled(packages, intent, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
+        }),
+        Effect::EnsureCrds { .. } => Box::pin(crds::ensure(release).map(done)),
+        Effect::SetWebhooks { registered, .. } => Box::pin(async move {
+            let set =
+                if registered { webhooks::register(&parts.webhooks).await } else { webhooks::unregister(env).await };
+            set.map_or_else(Answer::Failed, |()| Answer::Registered(registered))
+        }),
+        // The performers do these themselves.
+        Effect::CheckRequirements { .. }
+        | Effect::Warn(_)
+        | Effect::Signal(_)
+        | Effect::Cancel { .. }
+        | Effect::WriteStatus(_) => Box::pin(ready(Answer::Done)),
+    }
+}
+
+/// An effect in words.
+pub(super) fn words(effect: &Effect) -> String {
+    match effect {
+        Effect::Deploy { version, .. } => format!("fetch package {version}"),
+        Effect::Load { version, .. } => format!("load package {version}"),
+        Effect::Adopt { .. } => "activate the loaded package".to_owned(),
+        Effect::CheckRequirements { .. } => "check requirements".to_owned(),
+        Effect::Configure { .. } => "check settings".to_owned(),
+        Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
+        Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
+        Effect::RunHook { hook, trigger, .. } => format!("hook '{hook}' ({})", trigger.as_str()),
+        Effect::Render { .. } => "render templates".to_owned(),
+        Effect::Apply { .. } => "apply objects".to_owned(),
+        Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
+        Effect::CorrectDrift { .. } => "correct edited objects".to_owned(),
+        Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
+        Effect::Warn(_) => "write a warning".to_owned(),
+        Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
+        Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
+        Effect::SettleRollback { .. } => "clear the rollback request".to_owned(),
+        Effect::Uninstall { .. } => "remove objects".to_owned(),
+        Effect::Purge { .. } => "delete orphans".to_owned(),
+        Effect::Undeploy { .. } => "unload package".to_owned(),
+        Effect::PersistDeletion { step, .. } => format!("record deletion step {}", step.as_str()),
+        Effect::PersistSuspension { .. } => "record suspension step".to_owned(),
+        Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
+        Effect::CheckEnabled { .. } => "check whether it is enabled".to_owned(),
+        Effect::EnsureCrds { .. } => "apply CRDs".to_owned(),
+        Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
+        Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
+        Effect::Signal(_) => "notify the scheduler".to_owned(),
+        Effect::Cancel { .. } => "cancel".to_owned(),
+        Effect::WriteStatus(_) => "write status".to_owned(),
+    }
+}

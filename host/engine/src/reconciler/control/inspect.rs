@@ -1,0 +1,267 @@
+//! What a running application has in memory, as documents.
+//!
+//! The locks of the application are held only to clone what is shared. Objects are masked here, where it is known what
+//! they are; the whole document is masked when it is serialized, with [`Inspection::secrets`].
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::event::{Desired, Failure};
+use barbless_domain::hook::KubernetesBinding;
+use barbless_domain::pipeline::App;
+use barbless_domain::pipeline::inspect::QueueView;
+use barbless_domain::release::Plan;
+use barbless_domain::run::{RunRecord, SnapshotState};
+use barbless_domain::schedule::Zone;
+use barbless_domain::values::Computed;
+use serde_json::{Value, json};
+
+use super::Parts;
+use super::handle::Handle;
+use crate::documents::{
+    Dump, HookState, PackageState, Queue, RenderedObject, Schedule, Scheduling, Snapshot, SnapshotObject, ValueOrigin,
+    convert,
+};
+use crate::format::{moment, spelled, text_of};
+use crate::reconciler::environment::clock::now;
+use crate::reconciler::environment::locked;
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::release::planning::planned;
+use crate::redaction::revisions::{RevisionMask, reads_objects};
+use crate::redaction::secrets::Secrets;
+use crate::run_store::shown;
+
+/// The queue system of modules.
+pub const ADDON_OPERATOR: &str = "addon-operator";
+
+/// An application at one moment.
+pub struct Inspection {
+    parts: Arc<Parts>,
+    app: Arc<App>,
+    package: Option<Arc<LoadedPackage>>,
+    plan: Option<Arc<Plan>>,
+    values: Arc<Value>,
+    settings: Arc<Value>,
+    snapshots: Vec<(String, KubernetesBinding, SnapshotState)>,
+}
+
+impl Handle {
+    /// Nothing once its loop has ended.
+    pub fn inspect(&self) -> Option<Inspection> {
+        let parts = self.parts.upgrade()?;
+        let package = parts.packages.current().ok();
+        let Computed { values, settings, .. } = parts.packages.documents();
+        let plan = parts.release.cache().planned.as_ref().map(|planned| Arc::clone(&planned.plan));
+        let mut snapshots = Vec::new();
+        for (loaded, hook) in package.iter().flat_map(|loaded| loaded.hooks.iter().map(move |hook| (loaded, hook))) {
+            let mut states = parts.bindings.snapshots_of(loaded, hook.name());
+            for binding in hook.declaration.kubernetes() {
+                snapshots
+                    .extend(states.remove(&binding.name).map(|state| (hook.name().to_owned(), binding.clone(), state)));
+            }
+        }
+        Some(Inspection { app: self.state(), parts, package, plan, values, settings, snapshots })
+    }
+}
+
+/// Everything that a plan applies, with the template that it is from.
+fn objects_of(plan: &Plan) -> impl Iterator<Item = (&String, &Value)> {
+    let hooks = plan.all_hooks().into_iter().map(|hook| (&hook.source, &hook.object));
+    plan.definitions.iter().chain(plan.objects()).map(|one| (&one.source, &one.object)).chain(hooks)
+}
+
+impl Inspection {
+    /// Renders with the current values, by the code that an apply uses. Nothing is written and no hook runs.
+    pub async fn render(&mut self) -> Result<(), Failure> {
+        let configured = self.package.is_some() && self.parts.packages.data().values.is_some();
+        let Some(desired) = self.app.desired().filter(|_| configured) else {
+            return Err(Failure::new("NotConfigured", "the package is not loaded, or has no valid settings yet")
+                .hint(format!("barbless why {}", spelled(self.namespace(), self.app.id().name()))));
+        };
+        let intent = self.app.intent();
+        self.plan =
+            Some(Box::pin(planned(&self.parts.release, &intent, desired.maintenance, desired.take_over)).await?.plan);
+        Ok(())
+    }
+
+    /// What is secret in its objects, snapshots, values and runs.
+    pub fn secrets(&self) -> Secrets {
+        let runs = self.parts.env.services.runs.of(&self.app.id().to_string());
+        let written =
+            runs.iter().flat_map(|run| &run.operations).filter_map(|(operation, _)| shown::object_of(operation));
+        let mut objects: Vec<&Value> =
+            self.plan.iter().flat_map(|plan| objects_of(plan)).map(|it| it.1).chain(written).collect();
+        let mut filtered = Vec::new();
+        for (_, binding, state) in &self.snapshots {
+            let SnapshotState::Ready(snapshot) = state else { continue };
+            for item in &snapshot.items {
+                objects.extend(item.object.iter().chain([&item.projection]));
+                // A filter may give the contents of a Secret any shape.
+                if binding.kind == "Secret" && binding.filter != barbless_domain::hook::Projection::Whole {
+                    let name = format!("{}/{}", item.namespace, item.name);
+                    filtered.push(json!({"kind": "Secret", "metadata": {"name": name}, "data": item.projection}));
+                }
+            }
+        }
+        let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.desired().map(|it| &it.settings));
+        Secrets::of(objects.into_iter().chain(&filtered), documents)
+            .with(runs.iter().flat_map(|run| &run.told))
+            .union(&self.parts.env.instance.redactor.secrets())
+    }
+
+    /// Masks the objects of its release records. `known` is [`Self::secrets`].
+    pub fn revision_mask(&self, history: &[Record], known: &Secrets) -> RevisionMask {
+        let (id, instance) = (self.app.id(), &self.parts.env.instance);
+        let has_credentials = instance.bundles.registry(id.namespace()).is_some_and(|registry| {
+            let config = text_of(&registry["dockercfg"]);
+            Secrets::default().mask_text(config) != config
+        });
+        let reads_secrets = self.package.as_ref().is_none_or(|loaded| {
+            // The repository may have shared its credentials earlier.
+            let names_credentials = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|it| it.contains("dockercfg"));
+            reads_objects(&loaded.grant.permissions) || loaded.package.source.iter().any(|it| names_credentials(it.1))
+        });
+        RevisionMask::new(history, &instance.redactor, known, id.is_module() || has_credentials || reads_secrets)
+    }
+
+    /// The rendered objects.
+    pub fn manifests(&self, secrets: &Secrets) -> Vec<RenderedObject> {
+        let objects = self.plan.iter().flat_map(|plan| objects_of(plan)).map(|(source, object)| RenderedObject {
+            source: source.clone(),
+            object: secrets.mask_objects(None, Some(object)).1.unwrap_or_default(),
+        });
+        objects.collect()
+    }
+
+    fn namespace(&self) -> Option<&str> {
+        Some(self.app.id().namespace()).filter(|_| !self.app.id().is_module())
+    }
+
+    /// The queues.
+    pub fn queues(&self) -> Vec<Queue> {
+        let queues = self.app.queue_views(now()).into_iter().map(|queue| match self.app.id().is_module() {
+            true => Queue::new(ADDON_OPERATOR, QueueView { name: spelled(None, &queue.name), ..queue }),
+            false => Queue::new("marketplace", queue),
+        });
+        queues.collect()
+    }
+
+    /// One document for each kubernetes binding, of one hook or of all.
+    pub fn snapshots(&self, only: Option<&str>, secrets: &Secrets) -> Vec<Snapshot> {
+        let mut documents = Vec::new();
+        for (hook, binding, state) in self.snapshots.iter().filter(|(hook, ..)| only.is_none_or(|only| only == hook)) {
+            // All of a Secret: kubectl keeps a copy of its contents in an annotation.
+            let masked = |value: &Value| match binding.kind.as_str() {
+                "Secret" => Some(secrets.mask_all(value)),
+                _ => secrets.mask_objects(None, Some(value)).1,
+            };
+            let mut document = Snapshot {
+                hook: hook.clone(),
+                binding: binding.name.clone(),
+                api_version: binding.api_version.clone(),
+                kind: binding.kind.clone(),
+                ..Snapshot::default()
+            };
+            match state {
+                SnapshotState::NotSynchronised(why) => document.not_synchronised = Some(why.clone()),
+                SnapshotState::Ready(snapshot) => {
+                    let items = snapshot.items.iter().map(|item| SnapshotObject {
+                        namespace: item.namespace.clone(),
+                        name: item.name.clone(),
+                        projection: masked(&item.projection).unwrap_or_default(),
+                        object: item.object.as_ref().and_then(masked),
+                    });
+                    document.objects = Some(items.collect());
+                    document.count = Some(snapshot.items.len());
+                    document.bytes = Some(snapshot.sum().bytes);
+                }
+            }
+            documents.push(document);
+        }
+        documents
+    }
+
+    /// The kind that a binding of a recorded run watched. Unknown once the component has been replaced.
+    pub fn kind_of(&self, record: &RunRecord, binding: &str) -> Option<&str> {
+        let package = self.package.as_ref()?;
+        package.components.get(&record.hook).filter(|it| it.digest == record.component)?;
+        let hook = package.hooks.iter().find(|hook| hook.name() == record.hook)?;
+        hook.declaration.kubernetes().find(|it| it.name == binding).map(|it| it.kind.as_str())
+    }
+
+    /// Whether it may run, and what is due when.
+    pub fn scheduler(&self) -> Scheduling {
+        let manifest = self.package.as_ref().map(|loaded| &loaded.package.manifest);
+        let platform = self.parts.env.services.platform.borrow().clone();
+        let unmet = manifest.map(|it| it.requirements.unmet(&platform.seen_by(&it.name))).unwrap_or_default();
+        let mut schedules = Vec::new();
+        for hook in self.package.iter().flat_map(|package| &package.hooks) {
+            for (name, schedule) in &hook.schedules {
+                // An interval counts from its last tick, which only its timer knows.
+                let known = self.app.is_listening() && !schedule.as_str().contains("@every");
+                let next = schedule.next(now().0.cast_signed(), &Zone::utc()).filter(|_| known);
+                let next = next.map(|ms| moment(ms.cast_unsigned()));
+                schedules.push(Schedule {
+                    hook: hook.name().to_owned(),
+                    name: name.clone(),
+                    crontab: schedule.as_str().to_owned(),
+                    next,
+                });
+            }
+        }
+        Scheduling {
+            namespace: self.namespace().map(str::to_owned),
+            name: self.app.id().name().to_owned(),
+            package: manifest.map(|it| it.name.clone()),
+            version: manifest.map(|it| it.version.to_string()),
+            state: self.app.scheduling().to_owned(),
+            last_cause: self.app.last_cause().as_str().to_owned(),
+            requirements: json!(manifest.map(|it| &it.requirements)),
+            unmet: convert(&unmet),
+            schedules,
+            next_drift_check: self.app.next_drift_check().map(|time| moment(time.0)),
+            ..Scheduling::default()
+        }
+    }
+
+    /// Everything but snapshots, manifests and runs.
+    pub fn dump(&self, secrets: &Secrets) -> Dump {
+        let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
+        let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
+        let package = self.package.as_ref().map(|loaded| {
+            let hooks = loaded.hooks.iter().map(|hook| HookState {
+                component: hook.component.clone(),
+                digest: loaded.components.get(hook.name()).map(|it| it.digest.clone()),
+                ..convert(&hook.declaration)
+            });
+            PackageState {
+                manifest: json!(loaded.package.manifest),
+                digest: json!(loaded.package.digest),
+                images: json!(loaded.package.images),
+                grant: json!(loaded.grant),
+                hooks: hooks.collect(),
+            }
+        });
+        let value_origins = {
+            let data = self.parts.packages.data();
+            let patches = data.values.iter().flat_map(|values| values.patches().entries());
+            let set = patches.filter(|it| it.change.value.is_some());
+            let origins = set.map(|it| ValueOrigin { pointer: it.change.pointer.clone(), hook: it.hook.clone() });
+            Vec::from_iter(origins)
+        };
+        Dump {
+            namespace: self.namespace().map(str::to_owned),
+            name: self.app.id().name().to_owned(),
+            desired: convert(&desired),
+            status: json!(self.app.status()),
+            internal_conditions: convert(&self.app.internal_conditions()),
+            package,
+            settings: masked(&self.settings),
+            values: masked(&self.values),
+            value_origins,
+            queues: self.queues(),
+            steps: locked(&self.parts.steps).0.iter().cloned().collect(),
+            platform: None,
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! Performs effects against the cluster. Each runs in a task of its own, so a panic ends that effect and nothing else.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use barbless_domain::effect::Effect;
+use barbless_domain::event::{Answer, Desired, Event, Failure};
+use barbless_domain::hook::Trigger;
+use barbless_domain::input::{ApplicationInput, Intent};
+use barbless_domain::pipeline::App;
+use barbless_domain::queue::{Ticket, Time};
+use barbless_domain::requirement::Platform;
+use barbless_domain::status::Status;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::Instrument as _;
+
+use super::effects::{act, words};
+use super::spans::Spans;
+use super::status::{package_conditions, write_statuses};
+use super::{Parts, Performer, run_loop};
+use crate::progress::Notice;
+use crate::reconciler::environment::clock::{LoopClock, elapsed_ms};
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::environment::{Environment, locked};
+use crate::reconciler::health;
+use crate::reconciler::package::Packages;
+use crate::reconciler::package::requirements::check_requirements;
+use crate::state::{Changes, State};
+
+/// Pause after the object of an application could not be read.
+const INPUT_RETRY: Duration = Duration::from_secs(1);
+
+pub(super) struct LivePerformer {
+    parts: Arc<Parts>,
+    /// Events that come before those of the inbox.
+    ready: VecDeque<Event>,
+    inbox: mpsc::Receiver<Box<Event>>,
+    platform: watch::Receiver<Platform>,
+    /// The platform that the application was last told of.
+    known_platform: Platform,
+    status: watch::Sender<Option<Status>>,
+    flying: BTreeMap<Ticket, Stop>,
+    stop: CancellationToken,
+    drain: CancellationToken,
+    clock: LoopClock,
+    spans: Spans,
+    /// Held by everything that `Handle::ended` waits for.
+    busy: Arc<DropGuard>,
+}
+
+impl LivePerformer {
+    /// Also starts the task that writes the status.
+    pub(super) fn new(
+        parts: Arc<Parts>,
+        state: State,
+        inbox: mpsc::Receiver<Box<Event>>,
+        (stop, drain, busy): (CancellationToken, CancellationToken, DropGuard),
+    ) -> Self {
+        let ((status, statuses), busy) = (watch::channel(None), Arc::new(busy));
+        let (written, writing) = (Arc::clone(&parts), Arc::clone(&busy));
+        tokio::spawn(async move {
+            write_statuses(written, state, statuses).await;
+            drop(writing);
+        });
+        let mut platform = parts.env.services.platform.clone();
+        let known_platform = platform.borrow_and_update().clone();
+        let spans = Spans::new(parts.env.id.clone(), parts.env.services.metrics.clone());
+        let ((ready, flying), clock) = (Default::default(), LoopClock::start());
+        Self { parts, ready, inbox, platform, known_platform, status, flying, stop, drain, clock, spans, busy }
+    }
+
+    pub(super) async fn run(&mut self, state: &Changes) {
+        let env = Arc::clone(&self.parts.env);
+        run_loop(&env, state, self).await;
+        self.flying.values().for_each(|stop| stop.now(None));
+        self.parts.bindings.abort();
+        self.parts.health.stop();
+        if state.read(App::is_finished) {
+            env.services.runs.retire(&env.id.to_string());
+        }
+    }
+
+    fn warn(&self, warning: Failure) {
+        let (env, busy) = (Arc::clone(&self.parts.env), Arc::clone(&self.busy));
+        tokio::spawn(async move {
+            env.warn(warning).await;
+            drop(busy);
+        });
+    }
+
+    fn start(&mut self, effect: Effect, state: &Changes) {
+        let env = &self.parts.env;
+        match effect {
+            Effect::Cancel { ticket, cause } => {
+                tracing::debug!(application = %env.id, ticket = ticket.0, cause = cause.as_str(), "cancelling");
+                self.flying.get(&ticket).inspect(|stop| stop.now(Some(cause)));
+            }
+            Effect::Signal(signal) => {
+                if let Some(scheduler) = &env.instance.scheduler {
+                    scheduler(signal);
+                }
+            }
+            Effect::Warn(warning) => self.warn(warning),
+            Effect::WriteStatus(status) => {
+                env.notice(Notice::Status(status.clone()));
+                self.status.send_replace(Some(*status));
+            }
+            // Answered next, so that no change of the platform overtakes the answer.
+            Effect::CheckRequirements { ticket } => {
+                let (unmet, unknown) = check_requirements(&self.parts.packages);
+                let answer = Answer::Requirements(unmet);
+                env.notice(Notice::Ended { what: words(&effect), ms: 0, outcome: outcome(&answer) });
+                self.ready.push_front(Event::Answered(ticket, answer));
+                self.ready.push_front(Event::Unsettled(unknown));
+            }
+            effect => {
+                let Some(ticket) = effect.ticket() else { return };
+                if matches!(effect, Effect::Uninstall { .. })
+                    && let Some(why) = state.read(|app| app.deleted_without_package().cloned())
+                {
+                    let message =
+                        format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
+                    self.warn(Failure::new("DeleteHooksNotRun", message));
+                }
+                let (parts, intent, busy) = (Arc::clone(&self.parts), state.read(App::intent), Arc::clone(&self.busy));
+                let (stop, span) = (Stop::default(), self.spans.of(&effect));
+                self.flying.insert(ticket, stop.clone());
+                let work = async move {
+                    answer(parts, intent, effect, ticket, stop).await;
+                    drop(busy);
+                };
+                tokio::spawn(work.instrument(span));
+            }
+        }
+    }
+}
+
+impl Performer for LivePerformer {
+    async fn next_event(&mut self, state: &Changes) -> Option<Event> {
+        if let Some(event) = self.ready.pop_front() {
+            return Some(event);
+        }
+        // A module hears of changes from its scheduler.
+        let follows = !self.parts.env.id.is_module();
+        let pause = self.clock.until(state.read(App::wake));
+        let mut event = tokio::select! {
+            Ok(()) = self.platform.changed(), if follows => {
+                self.platform.mark_changed();
+                Event::Tick
+            }
+            event = self.inbox.recv() => *event?,
+            () = self.stop.cancelled() => return None,
+            () = self.drain.cancelled(), if !state.read(App::would_repeat_hooks) => return None,
+            () = tokio::time::sleep(pause) => Event::Tick,
+        };
+        if let Event::Observed(desired) = event {
+            let input = self.stop.run_until_cancelled(Box::pin(complete_input(&self.parts.env, desired))).await?;
+            event = Event::Input(Box::new(input));
+        }
+        // No status of this process may take back the step of a deletion that an earlier one began.
+        if let Event::Input(input) = &event
+            && input.desired.deleting
+            && state.read(|app| app.desired().is_none())
+        {
+            *self.parts.deletion_step.lock().await = input.desired.deletion_step;
+        }
+        // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
+        if !follows || event == Event::Paused(true) || !self.platform.borrow().has_changed() {
+            return Some(event);
+        }
+        let before = std::mem::replace(&mut self.known_platform, self.platform.borrow_and_update().clone());
+        let (unmet, unknown) = check_requirements(&self.parts.packages);
+        let changed = (!self.known_platform.renders_like(&before)).then_some(Event::PlatformChanged);
+        self.ready.extend([Some(Event::Requirements(unmet)), changed, Some(event)].into_iter().flatten());
+        Some(Event::Unsettled(unknown))
+    }
+
+    fn begin_step(&mut self, event: &Event) -> Time {
+        if let Event::Answered(ticket, _) = event {
+            self.flying.remove(ticket);
+        }
+        if self.ready.is_empty() {
+            // Events are large, and an operator has thousands of loops.
+            self.ready.shrink_to_fit();
+        }
+        self.spans.before(event);
+        self.clock.now()
+    }
+
+    fn perform(&mut self, effects: Vec<Effect>, state: &Changes) {
+        state.read(|app| self.spans.after(app));
+        effects.into_iter().for_each(|effect| self.start(effect, state));
+    }
+}
+
+/// Adds to [`Event::Observed`] the options that it has no fields for. Each of them changes [`Desired::retry`] or matters only
+/// in a deletion. It waits for the API server: acting without them could repeat a rotation or delete a kept release.
+async fn complete_input(env: &Environment, desired: Desired) -> ApplicationInput {
+    if desired.retry.is_empty() && !desired.deleting {
+        return desired.into();
+    }
+    loop {
+        match env.cluster.live_input(&env.id).await {
+            Ok(live) => return ApplicationInput { desired, ..live },
+            Err(error) => {
+                tracing::warn!(application = %env.id, error = error.chain(), "cannot read its annotations yet")
+            }
+        }
+        tokio::time::sleep(INPUT_RETRY).await;
+    }
+}
+
+/// Performs an effect and sends its answer, whatever happens.
+async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticket, stop: Stop) {
+    let what = words(&effect);
+    let shown = !matches!(
+        effect,
+        Effect::RunHook { .. }
+            | Effect::PersistDeletion { .. }
+            | Effect::PersistSuspension { .. }
+            | Effect::CheckDrift { .. }
+            | Effect::ClearApproval { .. }
+    );
+    let describes_package = matches!(effect, Effect::Deploy { .. } | Effect::Adopt { .. } | Effect::Load { .. });
+    if shown {
+        parts.env.notice(Notice::Began { what: what.clone() });
+    }
+    let prepares = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::Configure { .. });
+    let token = stop.token.clone();
+    let starts_bindings = matches!(effect, Effect::StartBindings { .. });
+    let is_probe = is_readiness_probe(&parts.packages, &effect);
+    let begun = Instant::now();
+    let work = tokio::spawn(act(Arc::clone(&parts), intent.clone(), effect, stop).in_current_span());
+    let answer = work.await.unwrap_or_else(|error| {
+        tracing::error!(application = %parts.env.id, %error, "an effect panicked: this is a bug in Barbless");
+        Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
+    });
+    if shown {
+        let (mut text, failed) = match (&answer, answer.failure()) {
+            (_, Some(it)) => (format!("[{}] {}", it.reason, it.message), true),
+            (Answer::Cancelled, _) => ("cancelled".to_owned(), false),
+            (other, _) => (outcome(other), false),
+        };
+        parts.env.instance.redactor.redact(&mut text);
+        locked(&parts.steps).push(&what, elapsed_ms(begun), &text, failed);
+    }
+    match (&answer, answer.failure()) {
+        // Not being ready is a state, which the status reports.
+        (Answer::Failed(_), _) if is_probe => {}
+        (_, Some(failure)) => {
+            crate::spans::fail(&tracing::Span::current(), &failure.reason);
+            parts.env.notice(Notice::Failed { what, failure: failure.clone() });
+        }
+        (Answer::Cancelled, _) => {
+            parts.env.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: "cancelled".into() })
+        }
+        (other, _) if shown => {
+            parts.env.notice(Notice::Ended { what, ms: elapsed_ms(begun), outcome: outcome(other) });
+        }
+        _ => {}
+    }
+    if describes_package {
+        let _ = parts.env.events.send(Event::PackageConditions(package_conditions(&parts))).await;
+    }
+    if prepares && answer.failure().is_some() {
+        token.run_until_cancelled(Box::pin(health::watch_deployed(&parts.health, &intent))).await;
+    }
+    // Taken before the answer: after it, other bindings may have taken the place of these.
+    let barrier = if starts_bindings && answer == Answer::Done { parts.bindings.barrier().await } else { None };
+    let _ = parts.env.events.send(Event::Answered(ticket, answer)).await;
+    if let Some(barrier) = barrier {
+        barrier.open();
+    }
+}
+
+/// Whether an effect runs a readiness binding.
+fn is_readiness_probe(packages: &Packages, effect: &Effect) -> bool {
+    let Effect::RunHook { hook, trigger: Trigger::Schedule(name), .. } = effect else { return false };
+    let package = packages.current();
+    package.is_ok_and(|package| package.declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
+}
+
+fn outcome(answer: &Answer) -> String {
+    match answer {
+        Answer::Loaded(loaded) if loaded.hooks.len() == 1 => "1 hook".to_owned(),
+        Answer::Loaded(loaded) => format!("{} hooks", loaded.hooks.len()),
+        Answer::Requirements(unmet) if unmet.is_empty() => "all met".to_owned(),
+        Answer::Requirements(unmet) => unmet.join("; "),
+        Answer::Rendered(rendered) => match &rendered.released {
+            Some(last) if last.digest == rendered.digest && rendered.missing == 0 => "unchanged".to_owned(),
+            Some(last) if last.holds_against(&rendered.digest) => "superseded by a rollback".to_owned(),
+            Some(_) => "changed".to_owned(),
+            None => "new".to_owned(),
+        },
+        Answer::Missing(count) => format!("{count} missing"),
+        Answer::Revision(revision) => format!("revision {revision}"),
+        _ => "done".to_owned(),
+    }
+}

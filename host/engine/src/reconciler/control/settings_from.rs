@@ -1,0 +1,155 @@
+//! Reads and watches the sources of `spec.settingsFrom`, and gives the loop the merged settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
+use barbless_domain::approval::DELETION_CHECK_FAILED;
+use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
+use barbless_domain::input::{ApplicationInput, ApplicationOptions};
+use barbless_domain::settings_from::{SettingsSource, merge_sources};
+use barbless_domain::values::SETTINGS;
+use futures::StreamExt as _;
+use futures::stream::{BoxStream, SelectAll};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::handle::Handle;
+use crate::reconciler::environment::instance::Instance;
+
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY: Duration = Duration::from_secs(5);
+const UNREADABLE: &str = "SettingsSourceUnreadable";
+
+/// Merges the sources with the inline settings, and registers what came from Secrets for redaction.
+pub async fn resolve_settings(
+    cluster: &Cluster,
+    instance: &Instance,
+    sources: &[SettingsSource],
+    inline: &Value,
+) -> Result<Value, Failure> {
+    if sources.is_empty() {
+        return Ok(inline.clone());
+    }
+    // One read for each object, so that a user name and its password are of the same version.
+    let (mut objects, mut pairs) = (BTreeMap::new(), Vec::new());
+    for source in sources {
+        source.check()?;
+        let key = (&source.kind, &source.name);
+        let object = match objects.remove(&key) {
+            Some(object) => object,
+            None => read(cluster, source, instance.id.namespace()).await?,
+        };
+        objects.insert(key, object.clone());
+        pairs.push((source, object));
+    }
+    let merged = merge_sources(&pairs, inline)?;
+    instance.redactor.add_paths(&merged.secret_paths);
+    instance.redactor.add_settings(&merged.settings, None);
+    Ok(merged.settings)
+}
+
+async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Result<Option<Value>, Failure> {
+    let transient =
+        |why: &str| Failure { retry_after_ms: Some(RETRY.as_secs() * 1000), ..source.failure(UNREADABLE, why) };
+    let answer = tokio::time::timeout(READ_TIMEOUT, cluster.get(&source.object(namespace))).await;
+    answer.map_err(|_| transient("the API server did not respond"))?.map_err(|error| match error.code() {
+        Some(403) => source.failure(UNREADABLE, &error.chain()).hint("allow that user to get, list and watch it"),
+        _ => transient(&error.chain()),
+    })
+}
+
+/// Sends an Application's desired state to its loop, and again when a source changes.
+pub struct SpecObserver {
+    handle: Handle,
+    desired: Desired,
+    options: ApplicationOptions,
+    /// Set while it is unknown whether the deletion of this object keeps its release.
+    undecided: Option<SeenApplication>,
+    /// The last warning about that.
+    reported: Option<String>,
+    sources: Vec<SettingsSource>,
+    /// The last merge of the current spec, if it succeeded. It outlasts an outage of the API server.
+    merged: Option<Value>,
+    changes: SelectAll<BoxStream<'static, ()>>,
+    retry_at: Option<Instant>,
+}
+
+impl SpecObserver {
+    pub fn new(handle: Handle) -> Self {
+        let (desired, options, undecided, reported, sources, merged, changes, retry_at) = Default::default();
+        Self { handle, desired, options, undecided, reported, sources, merged, changes, retry_at }
+    }
+
+    pub async fn observe(&mut self, seen: &SeenApplication) {
+        let (mut desired, mut sources) = (seen.desired.clone(), seen.application.spec.settings_sources());
+        // The sources may be gone, and admission no longer checks who names them. The release record has the settings.
+        if desired.deleting && !std::mem::take(&mut sources).is_empty() {
+            desired.settings = Value::Null;
+        }
+        if desired.generation != self.desired.generation {
+            self.merged = None;
+        }
+        if desired.deleting && (!self.desired.deleting || self.undecided.is_some()) {
+            self.undecided = Some(seen.clone());
+        }
+        self.options = seen.options();
+        if sources != self.sources
+            && let Some(parts) = self.handle.parts.upgrade()
+        {
+            let objects: BTreeSet<_> = sources.iter().map(|source| source.object(seen.id.namespace())).collect();
+            let specs = objects
+                .into_iter()
+                .map(|it| WatchSpec { names: vec![it.name], ..WatchSpec::all(it.gvk, Some(it.namespace)) });
+            self.changes = specs.map(|spec| parts.env.cluster.watch(spec).map(drop).boxed()).collect();
+        }
+        (self.desired, self.sources) = (desired, sources);
+        self.refresh().await;
+    }
+
+    /// Waits until [`Self::refresh`] is due. Cancel safe.
+    pub async fn changed(&mut self) {
+        tokio::select! {
+            Some(()) = self.changes.next() => {}
+            () = tokio::time::sleep_until(self.retry_at.unwrap_or_else(Instant::now)), if self.retry_at.is_some() => {}
+            else => std::future::pending().await,
+        }
+    }
+
+    pub async fn refresh(&mut self) {
+        self.retry_at = None;
+        let Some(parts) = self.handle.parts.upgrade() else { return };
+        if let Some(seen) = &self.undecided {
+            match Box::pin(parts.env.cluster.retention(seen)).await {
+                Ok(retention) => (self.options.retention, self.undecided) = (retention, None),
+                Err(error) => {
+                    let message = format!(
+                        "the deletion waits because it is unknown whether it keeps the release: {}; if that lasts, set \
+                         spec.deletionPolicy to Delete or Orphan",
+                        error.chain()
+                    );
+                    if self.reported.replace(message.clone()).as_ref() != Some(&message) {
+                        parts.env.warn(Failure::new(DELETION_CHECK_FAILED, message)).await;
+                    }
+                    self.retry_at = Some(Instant::now() + RETRY);
+                    return;
+                }
+            }
+        }
+        let mut desired = self.desired.clone();
+        match Box::pin(resolve_settings(&parts.env.cluster, &parts.env.instance, &self.sources, &desired.settings))
+            .await
+        {
+            Ok(settings) => self.merged = Some(settings),
+            Err(failure) => {
+                self.retry_at = (failure.reason == UNREADABLE).then(|| Instant::now() + RETRY);
+                if failure.retry_after_ms.is_none() || self.merged.is_none() {
+                    self.merged = None;
+                    desired.refused.push(RefusedRequest { place: SETTINGS.to_owned(), failure });
+                }
+            }
+        }
+        desired.settings = self.merged.clone().unwrap_or_default();
+        self.handle.send(Event::Input(Box::new(ApplicationInput { desired, options: self.options.clone() }))).await;
+    }
+}

@@ -1,0 +1,148 @@
+//! Where a reconciliation begins and ends, for traces, metrics and the log; and the span of each effect.
+//!
+//! A reconciliation is one attempt to empty the lifecycle queue. It ends when the queue is empty, a task fails or a newer
+//! wish cancels it; a retry is a new one. The periodic look for missing objects is none, and like a run of a hook for an
+//! event or a schedule it is a trace of its own.
+
+use std::time::Instant;
+
+use barbless_domain::effect::Effect;
+use barbless_domain::event::{Answer, Event};
+use barbless_domain::hook::Trigger;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::pipeline::{App, Task};
+use barbless_domain::queue::Ticket;
+use tracing::Span;
+use tracing::field::Empty;
+
+use crate::metrics::{Metrics, Reconciling};
+use crate::reconciler::environment::clock::elapsed_ms;
+use crate::reconciler::environment::log::APPLICATION;
+use crate::spans::{self, SPANS};
+
+/// Follows the reconciliations of one application.
+pub(super) struct Spans {
+    application: ApplicationId,
+    metrics: Metrics,
+    current: Option<Reconciliation>,
+}
+
+struct Reconciliation {
+    span: Span,
+    cause: &'static str,
+    begun: Instant,
+    counted: Reconciling,
+    /// The effect that it waits for.
+    running: Option<Ticket>,
+    cancelled: bool,
+    /// Reason with which its last task was given up for good.
+    refused: Option<String>,
+}
+
+impl Spans {
+    pub(super) fn new(application: ApplicationId, metrics: Metrics) -> Self {
+        Self { application, metrics, current: None }
+    }
+
+    /// Sees an event before the domain does: a task that is refused leaves no trace in the queue.
+    pub(super) fn before(&mut self, event: &Event) {
+        if let (Some(current), Event::Answered(ticket, Answer::Refused(failure))) = (&mut self.current, event)
+            && current.running == Some(*ticket)
+        {
+            current.refused = Some(failure.reason.clone());
+        }
+    }
+
+    /// Sees the state after an event.
+    pub(super) fn after(&mut self, app: &App) {
+        let head = app.lifecycle().head().filter(|head| head.task != Task::CheckDrift);
+        let running = head.and_then(|head| head.running);
+        if let Some(current) = &self.current {
+            let failure = head.filter(|_| running.is_none()).and_then(|head| head.failure.as_ref());
+            if current.cancelled && current.running != running {
+                self.end("cancelled", None);
+            } else if let Some(reason) = current.refused.as_ref().or(failure.map(|it| &it.reason)).cloned() {
+                self.end("error", Some(&reason));
+            } else if head.is_none() {
+                self.end("success", None);
+            }
+        }
+        if self.current.is_none() && running.is_some() {
+            self.begin(app);
+        }
+        if let Some(current) = &mut self.current {
+            (current.running, current.cancelled) = (running, head.is_some_and(|head| head.cancelled));
+        }
+    }
+
+    fn begin(&mut self, app: &App) {
+        let cause = app.last_cause().as_str();
+        let span = tracing::info_span!(target: SPANS, parent: None, "application.reconcile", application = %self.application,
+            cause, version = app.desired().map(|it| it.version.as_str()), result = Empty, otel.status_code = Empty,
+            "error.type" = Empty);
+        let (begun, counted) = (Instant::now(), self.metrics.process().reconciling());
+        self.current =
+            Some(Reconciliation { span, cause, begun, counted, running: None, cancelled: false, refused: None });
+    }
+
+    fn end(&mut self, result: &'static str, reason: Option<&str>) {
+        let Some(Reconciliation { span, cause, begun, counted, .. }) = self.current.take() else { return };
+        counted.end(result, begun.elapsed());
+        span.record("result", result);
+        if let Some(reason) = reason {
+            spans::fail(&span, reason);
+        }
+        let _entered = span.enter();
+        tracing::info!(target: APPLICATION, application = %self.application, cause, result, error.code = reason,
+            duration_ms = elapsed_ms(begun), "reconciliation ended");
+    }
+
+    /// The span in which an effect is performed.
+    pub(super) fn of(&self, effect: &Effect) -> Span {
+        let (hook, trigger) = match effect {
+            Effect::RunHook { hook, trigger, .. } => (Some(hook.as_str()), Some(trigger)),
+            _ => (None, None),
+        };
+        // These are in the queues of their hooks, but the reconciliation has asked for them.
+        let synchronises = matches!(trigger, Some(Trigger::Synchronization { .. }));
+        let within = self.current.as_ref().filter(|current| synchronises || current.running == effect.ticket());
+        let parent = within.and_then(|current| current.span.id());
+        tracing::info_span!(target: SPANS, parent: parent, "effect", otel.name = name(effect), application = %self.application,
+            code.function.name = hook, binding = trigger.map(Trigger::as_str), faas.invocation_id = Empty,
+            otel.status_code = Empty, "error.type" = Empty)
+    }
+}
+
+fn name(effect: &Effect) -> &'static str {
+    match effect {
+        Effect::Deploy { .. } => "package.fetch",
+        Effect::Load { .. } => "package.load",
+        Effect::Adopt { .. } => "package.adopt",
+        Effect::Undeploy { .. } => "package.forget",
+        Effect::CheckRequirements { .. } => "requirements.check",
+        Effect::CheckEnabled { .. } => "module.check_enabled",
+        Effect::EnsureCrds { .. } => "module.ensure_crds",
+        Effect::SetWebhooks { .. } => "module.webhooks",
+        Effect::Configure { .. } => "settings.check",
+        Effect::StartBindings { .. } => "bindings.start",
+        Effect::StopBindings { .. } => "bindings.stop",
+        Effect::RunHook { .. } => "hook.run",
+        Effect::Render { .. } => "helm.render",
+        Effect::Apply { .. } => "release.apply",
+        Effect::CheckDrift { .. } => "release.check_drift",
+        Effect::CorrectDrift { .. } => "release.correct_drift",
+        Effect::Rollback { .. } => "release.rollback",
+        Effect::Uninstall { .. } => "release.uninstall",
+        Effect::Purge { .. } => "orphans.purge",
+        Effect::PinRollback { .. }
+        | Effect::SettleRollback { .. }
+        | Effect::PersistDeletion { .. }
+        | Effect::PersistSuspension { .. }
+        | Effect::RemoveFinalizer { .. }
+        | Effect::ClearApproval { .. }
+        | Effect::Warn(_)
+        | Effect::Signal(_)
+        | Effect::Cancel { .. }
+        | Effect::WriteStatus(_) => "application.update",
+    }
+}

@@ -1,0 +1,221 @@
+//! Writing to the `Application`: its status, its Events, and how far a deletion has come.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::EventType;
+use barbless_cluster::crd::{BlockedBy, PendingApproval, Url};
+use barbless_domain::catalogue::signature::VERIFIED;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
+use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::status::{Milestone, Status, StatusCondition};
+use jiff::Timestamp;
+use tokio::sync::watch;
+
+use super::Parts;
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::redaction::Redactor;
+use crate::state::State;
+
+/// First and longest pause after a status could not be written.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
+
+/// Writes the newest status, again and again until the API server has it. Ends with the application.
+pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
+    let mut pause = PAUSE.0;
+    let mut announced = None;
+    let mut written: Option<(Status, tokio::time::Instant)> = None;
+    loop {
+        if statuses.changed().await.is_err() {
+            return;
+        }
+        loop {
+            let last = written.as_ref().map(|(status, at)| (status, *at + TRACKING_INTERVAL));
+            let Some(status) = newest(&mut statuses, last).await else { break };
+            // A step that was written down is never taken back by an older status.
+            let step = parts.deletion_step.lock().await;
+            let mut shown = shown(&parts, &state, &status);
+            if let Some(step) = *step {
+                shown.deletion_step = Some(step.as_str().to_owned());
+            }
+            match Box::pin(parts.env.cluster.write_status(&parts.env.id, shown, Timestamp::now())).await {
+                Ok(_) => {
+                    drop(step);
+                    Box::pin(announce(&parts.env, &status, &mut announced)).await;
+                    pause = PAUSE.0;
+                    written = Some((status, tokio::time::Instant::now()));
+                    break;
+                }
+                // The loop has ended, and the API may be gone with it: whoever goes on with the application writes its own.
+                Err(error) if statuses.has_changed().is_err() => {
+                    tracing::debug!(application = %parts.env.id, error = error.chain(), "the last status is not written");
+                    return;
+                }
+                Err(error) => {
+                    drop(step);
+                    tracing::warn!(application = %parts.env.id, error = error.chain(), "the status is not written yet");
+                    tokio::time::sleep(pause).await;
+                    pause = (pause * 2).min(PAUSE.1);
+                }
+            }
+        }
+    }
+}
+
+/// The newest status. One in which nothing but progress is new since the last that was written waits until the given
+/// moment for a newer one; anything else is there at once.
+async fn newest(
+    statuses: &mut watch::Receiver<Option<Status>>,
+    last: Option<(&Status, tokio::time::Instant)>,
+) -> Option<Status> {
+    loop {
+        let status = statuses.borrow_and_update().clone()?;
+        let Some((_, until)) = last.filter(|(last, _)| status.is_progress_from(last)) else { return Some(status) };
+        tokio::select! {
+            changed = statuses.changed() => if changed.is_err() {
+                // The loop of the application has ended; this is its last word.
+                return Some(status);
+            },
+            () = tokio::time::sleep_until(until) => return Some(status),
+        }
+    }
+}
+
+/// The conditions that describe the package.
+pub(super) fn package_conditions(parts: &Parts) -> Vec<StatusCondition> {
+    let current = parts.packages.current();
+    let mut conditions =
+        Vec::from_iter(current.iter().flat_map(|it| barbless_domain::deckhouse::ignored::conditions(&it.package)));
+    conditions.extend(parts.env.instance.bundles.verification().map(|outcome| {
+        let (status, reason, message) = match outcome {
+            Ok(signer) => ("True", "Succeeded".to_owned(), signer),
+            Err(failure) => ("False", failure.reason, failure.message),
+        };
+        StatusCondition { kind: VERIFIED.to_owned(), status: status.to_owned(), reason, message }
+    }));
+    conditions
+}
+
+fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::ApplicationStatus {
+    let mut shown = barbless_cluster::ApplicationStatus::from(status);
+    state.read(|app| {
+        shown.blocked_by = app.blocked_by().map(|it| BlockedBy {
+            hook: it.hook,
+            binding: it.binding,
+            module: it.module,
+            rollback: it.rollback,
+        });
+        shown.pending_deletion = app.pending_deletion().map(Into::into);
+        shown.pending_approval = app.pending_permissions().cloned().map(|it| PendingApproval {
+            id: it.id,
+            version: it.version,
+            permissions: it.permissions,
+        });
+    });
+    if let Some((settings, endpoints)) =
+        parts.release.cache().published.clone().filter(|_| status.current_version.is_some())
+    {
+        let secrets = parts.env.instance.redactor.secrets();
+        shown.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
+        // Only by secret settings: many charts also put their public URL into a Secret.
+        let of_settings = Redactor::default();
+        of_settings.add_paths(parts.env.instance.redactor.paths());
+        of_settings.add_settings(&settings, None);
+        let masked = |text: &str| of_settings.secrets().mask_text(text);
+        shown.urls = endpoints
+            .into_iter()
+            .map(|it| Url { url: masked(&it.url), description: masked(&it.description) })
+            .collect();
+    }
+    // They go along with other news: a hook that runs every second must not cost a write every second.
+    let runs = parts.env.services.runs.latest(&parts.env.id.to_string(), RECENT_RUNS);
+    shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
+    shown
+}
+
+/// Writes the Event of a status, unless it is the one that was written last.
+async fn announce(env: &Environment, status: &Status, last: &mut Option<Milestone>) {
+    let Some(uid) = &env.instance.uid else { return };
+    let Some(milestone) = status.milestone().filter(|it| Some(it) != last.as_ref()) else { return };
+    let Milestone { warning, reason, message } = last.insert(milestone);
+    let kind = if *warning { EventType::Warning } else { EventType::Normal };
+    env.cluster.event(&env.id, uid, kind, reason, message, Timestamp::now()).await;
+}
+
+/// Writes down the step of a suspension that is about to begin.
+pub(super) async fn persist_suspension(parts: &Parts, step: Option<DeletionStep>) -> Answer {
+    // The two writers of the status take turns rather than race.
+    let _turn = parts.deletion_step.lock().await;
+    match parts.env.cluster.persist_suspension_step(&parts.env.id, step).await {
+        Ok(()) => Answer::Persisted(step),
+        Err(error) => Answer::Failed(cluster_failure(error)),
+    }
+}
+
+/// Writes down the step that is about to begin.
+pub(super) async fn persist_deletion(parts: &Parts, step: DeletionStep) -> Result<(), Failure> {
+    let mut written = parts.deletion_step.lock().await;
+    // An application that is gone already needs no note.
+    parts.env.cluster.persist_deletion_step(&parts.env.id, step).await.map_err(cluster_failure)?;
+    *written = Some(step);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use barbless_domain::identity::ApplicationId;
+    use barbless_domain::pipeline::App;
+    use barbless_domain::release::tracking::Tracking;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    fn status(summary: &str, completed: u32) -> Status {
+        let id = ApplicationId::new("demo", "web").unwrap();
+        let mut status = App::new(id).status();
+        summary.clone_into(&mut status.summary.message);
+        if summary == "failed" {
+            status.activity = barbless_domain::status::Activity::Stalled("ManifestsApplyFailed".to_owned());
+        }
+        status.tracking = Some(Arc::new(Tracking { completed, remaining: 9, operations: Vec::new() }));
+        status
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn progress_is_gathered_and_everything_else_is_told_at_once() {
+        let wait = Duration::from_millis(300);
+        let (tell, mut statuses) = watch::channel(Some(status("applying", 1)));
+        let first = newest(&mut statuses, None).await.unwrap();
+        assert_eq!(first, status("applying", 1), "the first is written at once");
+        // Much progress is one write, of what was true last.
+        let begun = Instant::now();
+        let teller = tokio::spawn(async move {
+            for completed in 2..=20 {
+                tell.send_replace(Some(status("applying", completed)));
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+            tell
+        });
+        let second = newest(&mut statuses, Some((&first, begun + wait))).await.unwrap();
+        assert_eq!(second, status("applying", 20));
+        assert_eq!(begun.elapsed(), wait);
+        let tell = teller.await.unwrap();
+        // Other news does not wait, and takes the progress along.
+        let begun = Instant::now();
+        let far = begun + Duration::from_secs(3600);
+        tell.send_replace(Some(status("applying", 21)));
+        let teller = tokio::spawn(async move {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            tell.send_replace(Some(status("failed", 21)));
+            tell
+        });
+        assert_eq!(newest(&mut statuses, Some((&second, far))).await, Some(status("failed", 21)));
+        assert_eq!(begun.elapsed(), Duration::from_millis(20));
+        // The last word is not lost with its speaker.
+        let tell = teller.await.unwrap();
+        tell.send_replace(Some(status("failed", 22)));
+        drop(tell);
+        assert_eq!(newest(&mut statuses, Some((&status("failed", 21), far))).await, Some(status("failed", 22)));
+    }
+}

@@ -1,0 +1,157 @@
+//! One run of one hook with an input that somebody made up, and what the host would make of it: for test cases.
+//!
+//! The package is loaded as for an application, and what the hook gives back passes the same checks; nothing is carried
+//! out.
+
+use std::sync::Arc;
+
+use barbless_domain::event::{Desired, Failure};
+use barbless_domain::grant::Scope;
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
+use barbless_domain::identity::Gvk;
+use barbless_domain::operation::Operation;
+use barbless_domain::package::Problem;
+use barbless_domain::pipeline::Order;
+use barbless_domain::run::{self, RunInput, RunOutcome, ValuesChange};
+use barbless_domain::snapshot::Projected;
+use barbless_domain::values::{Patches, Values};
+use barbless_sandbox::{Recorded, Responder};
+use serde_json::Value;
+
+use super::Parts;
+use super::dry_run::{DryRunLoop, Goal};
+use crate::reconciler::environment::instance::Instance;
+use crate::reconciler::environment::services::Services;
+use crate::reconciler::gate::permissions;
+use crate::reconciler::hooks::external::Granted;
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::values::with_global;
+use crate::reconciler::{bindings, hooks};
+use crate::report;
+
+/// A package that is loaded for one application.
+pub struct HookTestRunner {
+    parts: Arc<Parts>,
+    package: Arc<LoadedPackage>,
+}
+
+/// What came of a run.
+pub struct HookTestResult {
+    /// As the hook left it.
+    pub outcome: RunOutcome,
+    /// What would be carried out, or would have been if nothing had been refused; with their namespaces.
+    pub operations: Vec<Operation>,
+    /// Why the host would refuse what the hook gave back.
+    pub refused: Option<Failure>,
+    /// The values afterwards: as before, if the run failed.
+    pub values: Arc<Value>,
+}
+
+impl HookTestRunner {
+    /// Loads a package.
+    ///
+    /// # Errors
+    /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
+    pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
+        let input = Desired { version: version.to_owned(), ..Desired::default() }.into();
+        let mut run = DryRunLoop::new(services, instance, input, Goal::Load);
+        // The CRDs of a module say which of its kinds are cluster-scoped.
+        run.proceed(Order::EnsureCrds).await?;
+        let parts = run.performer.parts;
+        Ok(Self { package: parts.packages.current()?, parts })
+    }
+
+    /// For whom hooks run.
+    pub fn instance(&self) -> run::Instance {
+        self.parts.env.instance.identity(&self.package.package)
+    }
+
+    /// The hooks, by name.
+    pub fn hooks(&self) -> impl Iterator<Item = &HookDeclaration> {
+        self.package.hooks.iter().map(|hook| &hook.declaration)
+    }
+
+    /// What the snapshot of a binding keeps of an object.
+    ///
+    /// # Errors
+    /// What the filter says.
+    pub async fn project(&self, hook: &str, binding: &KubernetesBinding, object: &Value) -> Result<Projected, String> {
+        bindings::project(&self.parts.bindings, &self.package, hook, binding, object).await
+    }
+
+    /// Whether a kind lives in namespaces. What the cluster of the trial does not serve is taken for such a kind.
+    pub async fn is_namespaced(&self, gvk: &Gvk) -> bool {
+        let resolved = self.parts.env.cluster.resolve(gvk).await;
+        resolved.map_or(Scope::Namespaced, |resource| resource.scope) == Scope::Namespaced
+    }
+
+    /// The values for these settings, before any hook has run.
+    ///
+    /// # Errors
+    /// What the schema says.
+    pub fn values(&self, settings: Value) -> Result<Values, Vec<Problem>> {
+        let bytes = self.parts.env.services.sandbox.limits().values_bytes;
+        Values::new(Arc::clone(&self.package.package), settings, Patches::default(), None, bytes)
+            .map(|values| with_global(&self.parts.env, values))
+    }
+
+    /// Runs a hook, and judges what it gives back.
+    ///
+    /// # Errors
+    /// If no component has the hook.
+    pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<HookTestResult, Failure> {
+        self.run_with(input, values, &Recorded::default()).await
+    }
+
+    /// The same, with a stand-in for the cluster and the network. The grant applies to the requests.
+    ///
+    /// # Errors
+    /// If no component has the hook.
+    pub async fn run_with(
+        &self,
+        input: &Arc<RunInput>,
+        values: &Values,
+        responder: &dyn Responder,
+    ) -> Result<HookTestResult, Failure> {
+        let hook = &input.hook;
+        let component = self.package.component(hook)?;
+        let responder = Granted { test_case: Some(responder), ..Granted::new(&self.parts.env, &self.package) };
+        let (outcome, _) = component.prepared.run_with(input, &responder).await;
+        let effects = outcome.effects(hook);
+        let mut operations = Vec::new();
+        let mut refused: Option<Failure> = None;
+        for operation in effects.operations {
+            match self.check(operation).await {
+                Ok(checked) => operations.push(checked),
+                Err(failure) => {
+                    operations.push(operation.clone());
+                    refused.get_or_insert(failure);
+                }
+            }
+        }
+        let mut after = Arc::clone(&values.computed().values);
+        if effects.failure.is_none() && refused.is_none() {
+            match self.after(values, hook, effects.values) {
+                Ok(changed) => after = changed,
+                Err(failure) => refused = Some(failure),
+            }
+        }
+        Ok(HookTestResult { outcome, operations, refused, values: after })
+    }
+
+    fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {
+        let changed = values.apply_changes(hook, changes).map_err(|problems| report::failure_of(&problems))?;
+        Ok(Arc::clone(&changed.computed().values))
+    }
+
+    /// Asks the grant. A kind that the cluster of the trial does not serve, such as one of a definition of somebody else,
+    /// is judged as one that lives in namespaces.
+    async fn check(&self, operation: &Operation) -> Result<Operation, Failure> {
+        if self.parts.env.cluster.resolve(&operation.target.gvk).await.is_ok() {
+            return hooks::check(&self.parts.env, &self.package, operation).await;
+        }
+        let id = &self.parts.env.id;
+        permissions::check_operation(&self.parts.env, &self.package.grant, operation, Scope::Namespaced)?;
+        Ok(operation.clone().in_namespace(id.namespace()))
+    }
+}

@@ -1,0 +1,90 @@
+//! What every part of one application's reconciler works with: its configuration, the shared services, and its outputs.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use barbless_cluster::{Cluster, EventType};
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::grant::Denial;
+use barbless_domain::identity::ApplicationId;
+use jiff::Timestamp;
+
+use self::auto_grant::Purpose;
+use self::instance::Instance;
+use self::services::Services;
+use crate::progress::Notice;
+
+pub(crate) mod auto_grant;
+pub(crate) mod clock;
+pub(crate) mod inbox;
+pub(crate) mod instance;
+pub(crate) mod library;
+pub(crate) mod log;
+pub(crate) mod registrar;
+pub(crate) mod seed;
+pub(crate) mod services;
+pub(crate) mod stop;
+
+/// It has no state of the reconciliation. Each part keeps its own.
+pub(crate) struct Environment {
+    pub(crate) id: ApplicationId,
+    /// That of `services`.
+    pub(crate) cluster: Cluster,
+    pub(crate) services: Arc<Services>,
+    pub(crate) instance: Instance,
+    pub(crate) events: inbox::EventSender,
+}
+
+impl Environment {
+    pub(crate) fn notice(&self, mut notice: Notice) {
+        self.instance.redactor.redact_notice(&mut notice);
+        log::notice(&self.id, &notice);
+        self.services.notices.send(&self.id.to_string(), notice);
+    }
+
+    pub(crate) fn progress(&self, text: String) {
+        self.notice(Notice::Progress { text });
+    }
+
+    /// Shows a warning in the output of a local command.
+    pub(crate) fn caution(&self, mut text: String) {
+        self.instance.redactor.redact(&mut text);
+        self.progress(format!("warning: {text}"));
+        if let Some(auto_grant) = self.instance.auto_grant.as_ref().filter(|it| it.purpose.is_survey()) {
+            auto_grant.findings().warnings.insert(text);
+        }
+    }
+
+    /// Logs a failure that does not stop the application, and writes a warning Event.
+    pub(crate) async fn warn(&self, mut failure: Failure) {
+        self.instance.redactor.redact_failure(&mut failure);
+        let Failure { reason, message, .. } = &failure;
+        tracing::warn!(application = %self.id, reason, "{message}");
+        if let Some(uid) = &self.instance.uid {
+            Box::pin(self.cluster.event(&self.id, uid, EventType::Warning, reason, message, Timestamp::now())).await;
+        }
+    }
+
+    /// Set if missing permissions are granted on demand.
+    pub(crate) fn purpose(&self) -> Option<Purpose> {
+        self.instance.auto_grant.as_ref().map(|it| it.purpose)
+    }
+}
+
+/// The failure that an unsuccessful answer stands for.
+pub fn into_failure(answer: &Answer) -> Failure {
+    answer.failure().cloned().unwrap_or_else(|| Failure::new("Interrupted", "it was interrupted"))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
+pub fn cluster_failure(error: barbless_cluster::Error) -> Failure {
+    Failure::new(error.reason(), error.chain())
+}
+
+pub(crate) fn denied(denial: Denial) -> Failure {
+    Failure::new(&denial.reason, format!("{}: {}", denial.what, denial.why)).hint(denial.hint)
+}
+
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Each change is one assignment, so a panic elsewhere leaves the data whole.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

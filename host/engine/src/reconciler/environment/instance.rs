@@ -1,0 +1,199 @@
+//! The configuration of one application.
+
+use std::sync::Arc;
+
+use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::effect::Signal;
+use barbless_domain::event::Failure;
+use barbless_domain::external::http::HttpGrant;
+use barbless_domain::grant::approval::Approval;
+use barbless_domain::grant::policy::Policy;
+use barbless_domain::grant::{Grant, Interface, Permission};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::limits::LimitOverrides;
+use barbless_domain::package::Package;
+use barbless_domain::pipeline::Intervals;
+use barbless_domain::queue::Time;
+use barbless_domain::requirement::AbsentModules;
+use barbless_domain::run;
+use tokio::sync::watch;
+
+use super::auto_grant::AutoGrant;
+use super::clock::now;
+use super::registrar::Registrar;
+use super::seed::Seed;
+use crate::bundle::Bundles;
+use crate::redaction::Redactor;
+
+/// What the operator grants.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Grants {
+    /// All that the package asks for: the choice of an author who runs a package of their own.
+    AsAsked,
+    /// Just this.
+    Fixed(Grant),
+    /// What the configuration of the operator says.
+    Configured(Trust),
+}
+
+impl Grants {
+    /// The grant for a package.
+    #[must_use]
+    pub fn of(&self, package: &Package) -> Grant {
+        self.of_request(&package.manifest.permissions)
+    }
+
+    fn of_request(&self, requested: &[Permission]) -> Grant {
+        match self {
+            Self::AsAsked => Grant { interfaces: Interface::ALL.into(), ..Grant::with(requested.to_vec()) },
+            Self::Fixed(grant) => grant.clone(),
+            Self::Configured(trust) => trust.grant(requested),
+        }
+    }
+
+    /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
+    pub(crate) fn http(&self) -> HttpGrant {
+        if let Self::Configured(trust) = self { trust.http().clone() } else { HttpGrant::default() }
+    }
+
+    /// The rules for the content of writes. Only a configuration can lift them, so only there are they enforced.
+    pub(crate) fn policy(&self) -> Policy {
+        if let Self::Configured(trust) = self { trust.policy() } else { Policy::audit() }
+    }
+
+    /// The limits that result from these flags and the grant.
+    #[must_use]
+    pub fn limits(&self, flags: LimitOverrides) -> LimitOverrides {
+        if let Self::Configured(trust) = self { trust.limits(&flags) } else { flags }
+    }
+}
+
+/// The configuration of one application.
+#[non_exhaustive]
+pub struct Instance {
+    /// Which.
+    pub id: ApplicationId,
+    /// Its bundles.
+    pub bundles: Arc<dyn Bundles>,
+    /// What its hooks may do.
+    pub grants: Grants,
+    /// Whether deleting data needs approval.
+    pub approval: DeletionApproval,
+    /// Set if its grant has `asApproved`. Without it, such an application never loads.
+    pub approval_source: Option<ApprovalSource>,
+    /// Set by local commands that grant whatever else the package needs.
+    pub auto_grant: Option<AutoGrant>,
+    /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
+    pub operator_namespace: Option<String>,
+    /// Whether this application is in the namespace of an operator that also manages other namespaces.
+    pub in_operator_namespace: bool,
+    /// The PackageRepository that this module comes from.
+    pub module_repository: Option<String>,
+    /// Where the webhooks of this module are registered.
+    pub registrar: Option<Arc<Registrar>>,
+    /// The uid of its `Application`; without it there are no Events.
+    pub uid: Option<String>,
+    /// What is known about the modules that its platform lacks. It changes only under the write lock of [`Services::platform`].
+    pub absent_modules: watch::Receiver<AbsentModules>,
+    /// How long it waits.
+    pub intervals: Intervals,
+    /// Helm hooks are left out.
+    pub skip_helm_hooks: bool,
+    /// A fixed seed for new random values, for renders that are never applied.
+    pub known_seed: Option<Seed>,
+    /// A moment in place of the clock of the machine.
+    pub moment: Option<Time>,
+    /// Takes what a module tells its scheduler; it does not wait.
+    pub scheduler: Option<Box<dyn Fn(Signal) + Send + Sync>>,
+    /// Its secrets.
+    pub redactor: Arc<Redactor>,
+}
+
+impl std::fmt::Debug for Instance {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Instance").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+impl Instance {
+    /// An application of which nothing is loaded yet.
+    #[must_use]
+    pub fn new(id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants) -> Self {
+        Self {
+            redactor: Redactor::of(&id),
+            id,
+            bundles,
+            grants,
+            approval: DeletionApproval::default(),
+            approval_source: None,
+            auto_grant: None,
+            operator_namespace: None,
+            in_operator_namespace: false,
+            module_repository: None,
+            registrar: None,
+            uid: None,
+            absent_modules: watch::channel(AbsentModules::all_disabled()).1,
+            intervals: Intervals::default(),
+            skip_helm_hooks: false,
+            known_seed: None,
+            moment: None,
+            scheduler: None,
+        }
+    }
+
+    /// The grant for a version of its package.
+    pub(crate) fn grant(&self, package: &Package) -> Grant {
+        self.grant_for(&package.manifest.permissions)
+    }
+
+    /// The grant for a version that requests these permissions.
+    pub(crate) fn grant_for(&self, requested: &[Permission]) -> Grant {
+        Grant { operator_namespace: self.operator_namespace.clone(), ..self.grants.of_request(requested) }
+    }
+
+    /// A seed for the new random values of one render.
+    ///
+    /// # Errors
+    /// If the system gives no randomness.
+    pub(crate) fn seed(&self) -> Result<Seed, Failure> {
+        self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Failure::new("NoRandomness", error.to_string()))
+    }
+
+    /// The moment that hooks and templates see.
+    pub(crate) fn now(&self) -> Time {
+        self.moment.unwrap_or_else(now)
+    }
+
+    pub(crate) fn identity(&self, package: &Package) -> run::Instance {
+        run::Instance {
+            name: self.id.name().to_owned(),
+            namespace: self.id.namespace().to_owned(),
+            package_name: package.manifest.name.clone(),
+            package_version: package.manifest.version.to_string(),
+            is_module: self.id.is_module(),
+        }
+    }
+}
+
+/// What happens before data is deleted.
+#[derive(Default)]
+pub enum DeletionApproval {
+    /// Nothing.
+    #[default]
+    Unattended,
+    /// Local commands say that an operator would wait.
+    Warn,
+    /// The operation waits, unless the configuration allows unattended deletion.
+    Configured(watch::Receiver<Configuration>),
+}
+
+/// All ApplicationApprovals, or why they have never been listed. `None` before the first attempt.
+pub type KnownApprovals = Option<Result<Arc<[Approval]>, String>>;
+
+/// Where an application finds the approvals of its package.
+#[derive(Debug, Clone)]
+pub struct ApprovalSource {
+    /// Its repository, or `local`.
+    pub repository: String,
+    pub approvals: watch::Receiver<KnownApprovals>,
+}

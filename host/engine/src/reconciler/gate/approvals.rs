@@ -1,0 +1,82 @@
+//! Holds back a package whose permissions are not approved, and reports permissions that `asRequested` widens.
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
+use barbless_domain::package::Package;
+
+use crate::reconciler::environment::Environment;
+use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
+
+/// Pause after the approvals could not be listed, in milliseconds.
+const RETRY_MS: u64 = 15_000;
+
+impl Instance {
+    pub(crate) fn approval_request<'a>(
+        &'a self,
+        package: &'a Package,
+    ) -> Option<(ApprovalRequest<'a>, &'a ApprovalSource)> {
+        let source = self.approval_source.as_ref()?;
+        let (name, permissions) = (&package.manifest.name, &package.manifest.permissions);
+        Some((
+            ApprovalRequest { application: &self.id, repository: &source.repository, package: name, permissions },
+            source,
+        ))
+    }
+}
+
+/// The application's repository and all approvals, if its grant needs one.
+pub(crate) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[Approval]>)>, Failure> {
+    if !matches!(&instance.grants, Grants::Configured(trust) if trust.needs_approval()) {
+        return Ok(None);
+    }
+    let unknown = |why: &str| Failure {
+        retry_after_ms: Some(RETRY_MS),
+        ..Failure::new("ApprovalsUnknown", format!("cannot list ApplicationApprovals: {why}"))
+            .hint("install their CRD, and allow the operator to list and watch them")
+    };
+    let source = instance.approval_source.as_ref().ok_or_else(|| unknown("only the operator reads them"))?;
+    let known = source.approvals.clone().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+    let approvals = known.ok_or_else(|| unknown("the operator is stopping"))?.map_err(|why| unknown(&why))?;
+    Ok(Some((&source.repository, approvals)))
+}
+
+/// Fails unless the package's request is approved or needs no approval.
+pub(crate) async fn check(env: &Environment, package: &Package) -> Result<(), Answer> {
+    let Some((repository, approvals)) = approvals(&env.instance).await? else { return Ok(()) };
+    let (manifest, application) = (&package.manifest, &env.id);
+    let request =
+        ApprovalRequest { application, repository, package: &manifest.name, permissions: &manifest.permissions };
+    let version = manifest.version.to_string();
+    match request.check(&version, &approvals) {
+        Err(failure) if failure.reason == AWAITING_APPROVAL => {
+            let pending = PendingPermissions { id: request.id(), version, permissions: manifest.permissions.clone() };
+            Err(PendingDecision { failure, subject: PendingSubject::Permissions(pending) }.into())
+        }
+        checked => Ok(checked?),
+    }
+}
+
+/// Writes an Event if `asRequested` gives a package more than its predecessor had.
+pub(crate) async fn report_widening(
+    env: &Environment,
+    package: &Package,
+    active: Option<&Package>,
+    deployed: Option<&Record>,
+) {
+    let instance = &env.instance;
+    if !matches!(&instance.grants, Grants::Configured(trust) if trust.is_as_requested()) {
+        return;
+    }
+    let manifest = &package.manifest;
+    let version = manifest.version.to_string();
+    let active = active.map(|it| it.manifest.permissions.clone());
+    let recorded = || deployed?.identity()?.requested_permissions;
+    let Some(before) = active.or_else(recorded).filter(|_| deployed.is_some()) else { return };
+    if let Some(warning) = widened(&instance.id, &version, &manifest.permissions, &before) {
+        env.warn(warning).await;
+    }
+}

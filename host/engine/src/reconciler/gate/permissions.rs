@@ -1,0 +1,124 @@
+//! Handles the permissions that a package lacks: denies all of them at once, or grants them for a local command.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use barbless_domain::declaration::Hook;
+use barbless_domain::event::Failure;
+use barbless_domain::gate;
+use barbless_domain::grant::needs::{self, MissingPermission};
+use barbless_domain::grant::{self, Grant, Request, Scope};
+use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::operation::Operation;
+use barbless_domain::release::{self, Plan, PlanInput};
+
+use crate::reconciler::environment::auto_grant::Purpose;
+use crate::reconciler::environment::{Environment, cluster_failure, denied};
+
+/// Fails with all missing permissions, unless they are granted on demand.
+pub(crate) fn require(env: &Environment, missing: &[MissingPermission]) -> Result<(), Failure> {
+    let Some(auto) = &env.instance.auto_grant else { return needs::deny_missing(&env.id, missing) };
+    let granted = &mut auto.findings().granted;
+    let new = Vec::from_iter(missing.iter().map(MissingPermission::permission).filter(|it| !granted.contains(it)));
+    if auto.purpose == Purpose::BareChart && !new.is_empty() {
+        let text = "granted to the chart here; the operator needs a grant (see barbless permissions):".to_owned();
+        env.progress(text);
+        for line in needs::permission_list(&needs::consolidate(new.iter().copied()), "  ").lines() {
+            env.progress(line.to_owned());
+        }
+    }
+    granted.extend(new.into_iter().cloned());
+    Ok(())
+}
+
+/// Checks one operation of a hook.
+pub(crate) fn check_operation(
+    env: &Environment,
+    grant: &Grant,
+    operation: &Operation,
+    scope: Scope,
+) -> Result<(), Failure> {
+    let (id, request) = (&env.id, Request::Operate { operation, scope });
+    if env.purpose().is_none() {
+        return grant::allows(id, grant, request).into_result().map_err(denied);
+    }
+    let missing = MissingPermission::of_request(id, grant, request, "hook");
+    grant::allows(id, &grant.extended(&missing), request).into_result().map_err(denied)?;
+    require(env, &missing)
+}
+
+/// Checks all kubernetes bindings, and returns the grant under which they run.
+pub(crate) async fn check_bindings(env: &Environment, hooks: &[Hook], grant: &Grant) -> Result<Grant, Failure> {
+    let id = &env.id;
+    let mut all = Vec::new();
+    for hook in hooks {
+        for binding in hook.declaration.kubernetes() {
+            let gvk = Gvk::parse(&binding.api_version, &binding.kind)
+                .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
+            let allows = |grant: &Grant, scope| grant::allows_binding(id, grant, binding, &gvk, scope).into_result();
+            let scope = match env.cluster.resolve(&gvk).await {
+                Ok(resource) => resource.scope,
+                // A module's CRDs are installed later. The grant is checked again when the watch starts.
+                Err(_) if id.is_module() && allows(grant, Scope::Cluster).is_ok() => Scope::Cluster,
+                Err(_) => Scope::Namespaced,
+            };
+            let source = format!("hook '{}', binding '{}'", hook.name(), binding.name);
+            let (names, namespaces) = (&binding.name_selector, &binding.namespace_names);
+            let request = Request::Watch { gvk: &gvk, names, namespaces, scope };
+            let missing = MissingPermission::of_request(id, grant, request, &format!("{source}: watch of {gvk}"));
+            allows(&grant.extended(&missing), scope)
+                .map_err(|denial| Failure { message: format!("{source}: {denial}"), ..denied(denial) })?;
+            all.extend(missing);
+        }
+    }
+    require(env, &all)?;
+    Ok(grant.extended(&all))
+}
+
+/// Makes a plan and checks all that it applies. `missing` is what `lookup` lacked during the render.
+pub(crate) async fn checked_plan(
+    env: &Environment,
+    grant: &Grant,
+    input: PlanInput<'_>,
+    missing: Vec<MissingPermission>,
+) -> Result<Plan, Failure> {
+    let id = &env.id;
+    let scopes = scopes(env, &input).await?;
+    let outside = RefCell::new(Vec::new());
+    let note_outside = |target: &ObjectRef| {
+        outside.borrow_mut().extend(MissingPermission::of_rendered(id, grant, target, "templates"));
+        true
+    };
+    let plan =
+        release::plan_across_namespaces(input, |gvk| scopes.get(gvk).copied(), note_outside).map_err(|refused| {
+            let hint = refused.problems.first().map(|problem| problem.hint.clone());
+            match require(env, &[missing.clone(), outside.take()].concat()) {
+                Ok(()) => Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) },
+                Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
+            }
+        })?;
+    require(env, &gate::missing_permissions(&plan, grant, &missing)?)?;
+    Ok(plan)
+}
+
+/// The scope of each served kind.
+async fn scopes(env: &Environment, input: &PlanInput<'_>) -> Result<BTreeMap<Gvk, Scope>, Failure> {
+    let is_survey = env.purpose().is_some_and(Purpose::is_survey);
+    let defined = release::defined_by(input.rendered.iter().chain(&input.definitions).map(|it| &it.object));
+    let mut scopes = BTreeMap::new();
+    for gvk in input.kinds() {
+        match env.cluster.resolve(&gvk).await {
+            Ok(resource) => {
+                scopes.insert(gvk, resource.scope);
+            }
+            Err(barbless_cluster::Error::KindNotServed { .. }) => {
+                if is_survey && !defined.contains(&(gvk.group.clone(), gvk.kind.clone())) {
+                    env.caution(format!("{gvk} is assumed to be namespaced; add its CRD to `objects` of dev.yaml"));
+                    scopes.insert(gvk, Scope::Namespaced);
+                }
+            }
+            Err(error) => return Err(cluster_failure(error)),
+        }
+    }
+    Ok(scopes)
+}

@@ -1,0 +1,142 @@
+//! Applies [`barbless_domain::grant::policy`] to an application: reads the objects that a write refers to, keeps the
+//! exemptions, and reports what is not enforced.
+
+use std::sync::Arc;
+
+use barbless_cluster::{HookWriter, Record, SuspendedRelease, WriteCheck};
+use barbless_domain::event::Failure;
+use barbless_domain::grant::Grant;
+use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::Plan;
+use futures::future::BoxFuture;
+use serde_json::Value;
+
+use super::{Gate, PlanOrigin, permissions};
+use crate::reconciler::environment::instance::Grants;
+use crate::reconciler::environment::{Environment, cluster_failure, locked};
+
+/// Distinct warnings that an application reports in one process.
+const REPORTED_MAX: usize = 100;
+
+/// Takes the exemptions of a package from what its release has stored, and checks that the application may exist.
+pub(crate) async fn admit(
+    gate: &Gate,
+    package: &str,
+    history: &[Record],
+    suspended: Option<&SuspendedRelease>,
+) -> Result<(), Failure> {
+    let stored = barbless_cluster::stored_exemptions(package, history, suspended);
+    let is_installed = stored.is_some();
+    let instance = &gate.env.instance;
+    let warning = instance.grants.policy().admit(package, instance.in_operator_namespace, is_installed)?;
+    {
+        let mut exemptions = locked(&gate.exemptions);
+        let earlier = std::mem::replace(&mut *exemptions, Exemptions::new(package));
+        stored.iter().chain([&earlier]).for_each(|it| exemptions.merge(it));
+    }
+    warn(gate, warning).await;
+    Ok(())
+}
+
+/// The violations of all objects and Helm hooks of a plan.
+pub(crate) async fn violations_of_plan(
+    env: &Environment,
+    grant: &Grant,
+    plan: &Plan,
+) -> Result<Vec<Violation>, Failure> {
+    let hooks = plan.all_hooks().into_iter().map(|it| (&it.target, &it.object));
+    let objects = Vec::from_iter(plan.objects().map(|it| (&it.target, &it.object)).chain(hooks));
+    violations_of(env, grant, &objects, &[]).await
+}
+
+/// The violations of objects that are applied together, beside those that the release already has. Unless they are shared,
+/// the apply fails if one belongs to somebody else.
+pub(crate) async fn violations_of(
+    env: &Environment,
+    grant: &Grant,
+    objects: &[(&ObjectRef, &Value)],
+    existing: &[(&ObjectRef, &Value)],
+) -> Result<Vec<Violation>, Failure> {
+    violations(env, grant, Review::of_manifests(objects, existing)).await
+}
+
+/// The writer for the operations of a package's hooks.
+pub(crate) fn hook_writer(gate: &Arc<Gate>, PlanOrigin { grant, version, .. }: PlanOrigin) -> HookWriter {
+    HookWriter::new(
+        &gate.env.cluster,
+        &gate.env.id,
+        Arc::new(OperationCheck { gate: Arc::clone(gate), grant, version }),
+    )
+}
+
+struct OperationCheck {
+    gate: Arc<Gate>,
+    grant: Grant,
+    version: String,
+}
+
+impl WriteCheck for OperationCheck {
+    fn check<'a>(
+        &'a self,
+        target: &'a ObjectRef,
+        before: Option<&'a Value>,
+        after: &'a Value,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        let review = Review::of_change(target, before, after);
+        Box::pin(async move {
+            decide(&self.gate, violations(&self.gate.env, &self.grant, review).await?, &self.version).await
+        })
+    }
+}
+
+async fn violations(env: &Environment, grant: &Grant, review: Review<'_>) -> Result<Vec<Violation>, Failure> {
+    let needs = env.cluster.policy_needs(&env.id, &review).await.map_err(cluster_failure)?;
+    let policy = env.instance.grants.policy();
+    let mut violations = Vec::new();
+    for (need, source) in needs {
+        let live = match need.subject() {
+            Some(subject) => live_object(env, subject, !matches!(need, Need::Overwrite(_))).await?,
+            None => None,
+        };
+        violations.extend(policy.violation((&env.id, grant), &source.to_string(), &need, live.as_ref()));
+    }
+    Ok(violations)
+}
+
+/// Decides on the violations of a hook of this version.
+async fn decide(gate: &Gate, mut violations: Vec<Violation>, version: &str) -> Result<(), Failure> {
+    let (policy, origin) = (gate.env.instance.grants.policy(), Origin::Hook(version));
+    if gate.env.purpose().is_some() {
+        permissions::require(&gate.env, &Vec::from_iter(violations.iter().filter_map(Violation::missing_permission)))?;
+        violations.retain(|it| it.missing_permission().is_none());
+    }
+    let warning = policy.decide(&violations, origin, &mut locked(&gate.exemptions))?;
+    warn(gate, warning).await;
+    Ok(())
+}
+
+/// A referenced object that cannot be read counts as absent, for which only a permission is enough.
+async fn live_object(env: &Environment, target: &ObjectRef, is_referenced: bool) -> Result<Option<Value>, Failure> {
+    match Box::pin(env.cluster.get(target)).await {
+        Err(barbless_cluster::Error::KindNotServed { .. }) => Ok(None),
+        Err(error) if is_referenced && matches!(error.code(), Some(400 | 403)) => Ok(None),
+        live => live.map_err(cluster_failure),
+    }
+}
+
+pub(crate) async fn warn(gate: &Gate, warning: Option<Failure>) {
+    let Some(Failure { message, hint, .. }) = warning else { return };
+    let text = format!("{}; {}", message.replace('\n', "; "), hint.unwrap_or_default());
+    let is_new = {
+        let reported = &mut locked(&gate.reported);
+        reported.len() < REPORTED_MAX && reported.insert(text.clone())
+    };
+    match &gate.env.instance.grants {
+        _ if !is_new => {}
+        Grants::Configured(_) if gate.env.instance.uid.is_some() => {
+            gate.env.warn(Failure::new("PolicyNotEnforced", text)).await;
+        }
+        _ => gate.env.caution(format!("the operator can deny this: {text}")),
+    }
+}

@@ -1,0 +1,146 @@
+//! Answers the `cluster` and `http` requests of a hook, within its grant.
+
+use barbless_cluster::{Cluster, Error};
+use barbless_domain::external::http::{HttpGrant, requested_hosts};
+use barbless_domain::external::{Collection, Kind, Request, Response};
+use barbless_domain::grant::needs::MissingPermission;
+use barbless_domain::grant::{self, Scope};
+use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_sandbox::{PendingResponse, Responder};
+
+use crate::reconciler::environment::Environment;
+use crate::reconciler::environment::instance::Grants;
+use crate::reconciler::gate::permissions;
+use crate::reconciler::package::LoadedPackage;
+
+mod http;
+
+/// Checks each request, and passes it on.
+pub(crate) struct Granted<'a> {
+    pub(crate) env: &'a Environment,
+    pub(crate) package: &'a LoadedPackage,
+    pub(crate) dry_run: bool,
+    /// Stands in for the cluster and the network.
+    pub(crate) test_case: Option<&'a dyn Responder>,
+}
+
+impl<'a> Granted<'a> {
+    pub(crate) fn new(env: &'a Environment, package: &'a LoadedPackage) -> Self {
+        Self { env, package, dry_run: false, test_case: None }
+    }
+
+    async fn ask(&self, request: &Request) -> Response {
+        match self.test_case {
+            Some(responder) => responder.respond(request).await,
+            None => read_cluster(&self.env.cluster, request).await,
+        }
+    }
+
+    async fn objects(&self, collection: &Collection, request: &Request) -> Result<Response, Response> {
+        let id = &self.env.id;
+        let gvk = &parse(&collection.api_version, &collection.kind)?;
+        let kind = match self.ask(&Request::Kinds(collection.api_version.clone())).await {
+            Response::Kinds(kinds) => kinds.into_iter().find(|it| it.name == gvk.kind),
+            error => return Err(error),
+        };
+        let kind = kind.ok_or_else(|| Response::KindNotServed(format!("the cluster does not serve {gvk}")))?;
+        let name = if let Request::Get(_, name) = request { Some(name.as_str()) } else { None };
+        let (scope, namespace) = match collection.namespace.as_str() {
+            _ if !kind.namespaced => (Scope::Cluster, ""),
+            "" if name.is_some() || !id.is_module() => (Scope::Namespaced, id.namespace()),
+            named => (Scope::Namespaced, named),
+        };
+        let wanted = grant::Request::Read { gvk, namespace, name, scope };
+        let missing = match self.env.purpose() {
+            Some(_) => MissingPermission::of_request(id, &self.package.grant, wanted, "hook"),
+            None => Vec::new(),
+        };
+        let grant = self.package.grant.extended(&missing);
+        let decision = grant::allows_hook_read(id, &grant, wanted).into_result();
+        decision.map_err(|denial| Response::Denied(format!("{denial}; {}", denial.hint)))?;
+        permissions::require(self.env, &missing).map_err(|failure| Response::Denied(failure.message))?;
+        let mut request = request.clone();
+        if let Request::Get(collection, _) | Request::List(collection, _) = &mut request {
+            namespace.clone_into(&mut collection.namespace);
+        }
+        let mut response = self.ask(&request).await;
+        if let Response::Objects(objects) = &mut response {
+            objects.retain(|object| grant::sees(id, &grant, gvk, object));
+            self.env.instance.redactor.add_objects(&*objects);
+        }
+        Ok(response)
+    }
+
+    async fn http(&self, request: &Request, http: &barbless_domain::external::HttpRequest) -> Response {
+        let requested = requested_hosts(&self.package.package.source);
+        let grant = match &self.env.instance.grants {
+            // A test case sends nothing, so it needs no administrator.
+            Grants::AsAsked if self.test_case.is_some() => HttpGrant { hosts: requested.clone(), networks: Vec::new() },
+            grants => grants.http(),
+        };
+        match (http::check(http, &requested, &grant, self.dry_run), self.test_case) {
+            (Err(why), _) => Response::Denied(why),
+            (Ok(_), Some(responder)) => responder.respond(request).await,
+            (Ok(url), None) => http::send(http, url, &grant).await,
+        }
+    }
+}
+
+impl Responder for Granted<'_> {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        Box::pin(async move {
+            match request {
+                Request::Get(collection, _) | Request::List(collection, _) => {
+                    self.objects(collection, request).await.unwrap_or_else(|error| error)
+                }
+                Request::ApiVersions | Request::Kinds(_) => self.ask(request).await,
+                Request::Http(http) => self.http(request, http).await,
+            }
+        })
+    }
+}
+
+fn parse(api_version: &str, kind: &str) -> Result<Gvk, Response> {
+    Gvk::parse(api_version, kind).map_err(|error| Response::Failed(error.to_string()))
+}
+
+/// Answers a request from a cluster, without checking any grant.
+pub async fn read_cluster(cluster: &Cluster, request: &Request) -> Response {
+    let failed = |error: Error| match error {
+        Error::KindNotServed { .. } => Response::KindNotServed(error.chain()),
+        _ if error.code() == Some(403) => Response::Denied(error.chain()),
+        _ => Response::Failed(error.chain()),
+    };
+    let response = async {
+        Ok(match request {
+            Request::Get(Collection { api_version, kind, namespace }, name) => {
+                let target =
+                    ObjectRef { gvk: parse(api_version, kind)?, namespace: namespace.clone(), name: name.clone() };
+                let mut object = cluster.get(&target).await.map_err(failed)?;
+                // As in a list.
+                if let Some(metadata) = object.as_mut().and_then(|it| it.get_mut("metadata")?.as_object_mut()) {
+                    metadata.remove("managedFields");
+                }
+                Response::Objects(Vec::from_iter(object))
+            }
+            Request::List(Collection { api_version, kind, namespace }, selectors) => {
+                let (gvk, namespace) =
+                    (parse(api_version, kind)?, Some(namespace.as_str()).filter(|it| !it.is_empty()));
+                Response::Objects(cluster.list_selected(&gvk, namespace, selectors).await.map_err(failed)?)
+            }
+            Request::ApiVersions => {
+                Response::ApiVersions(cluster.capabilities().await.map_err(failed)?.group_versions())
+            }
+            Request::Kinds(api_version) => {
+                let resources = cluster.kinds_beside(&parse(api_version, "Unnamed")?).await.map_err(failed)?;
+                Response::Kinds(Vec::from_iter(resources.into_iter().map(|it| Kind {
+                    name: it.api.kind,
+                    plural: it.api.plural,
+                    namespaced: it.scope == Scope::Namespaced,
+                })))
+            }
+            Request::Http(_) => Response::Failed("this is not a request to the cluster".to_owned()),
+        })
+    };
+    response.await.unwrap_or_else(|error| error)
+}

@@ -1,0 +1,126 @@
+//! Runs a hook for a dry run: its values are kept, and its operations are checked and tried, but not applied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_cluster::ForeseenOperation;
+use barbless_domain::event::Failure;
+use barbless_domain::hook::Trigger;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::{Action, Operation, OperationResult};
+use barbless_domain::run::{LogLine, RunInput};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use super::external::Granted;
+use super::{HookRunner, check, input};
+use crate::reconciler::gate::policy;
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::jq::JqPatches;
+use crate::reconciler::package::values::commit_values;
+use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
+
+/// One run of a hook.
+#[derive(Debug)]
+pub struct DryRunHook {
+    /// Hook.
+    pub hook: String,
+    /// Why it ran.
+    pub trigger: Trigger,
+    /// Why it failed.
+    pub failure: Option<Failure>,
+    /// What it logged.
+    pub log: Vec<LogLine>,
+    /// The values before it.
+    pub before: Arc<Value>,
+    /// The values after it.
+    pub after: Arc<Value>,
+    /// What it asked for, with what would come of it.
+    pub operations: Vec<(Operation, PredictedResult)>,
+    /// Secrets that went into it and turn up in what came of it.
+    pub told: Vec<String>,
+}
+
+/// What would come of an operation.
+#[derive(Debug)]
+pub enum PredictedResult {
+    /// It is carried out.
+    Foreseen(Box<ForeseenOperation>),
+    /// It is not allowed.
+    Denied(Failure),
+    /// An operation before it is about the same object, so what it would find is not there yet.
+    AfterAnother,
+}
+
+/// Runs a hook, keeps its values, and foresees its operations.
+pub(crate) async fn run(
+    runner: &HookRunner,
+    hook: &str,
+    trigger: Trigger,
+    attempt: u32,
+    changed: &mut BTreeMap<ObjectRef, bool>,
+) -> Result<DryRunHook, Failure> {
+    let package = runner.packages.current()?;
+    let component = package.component(hook)?;
+    // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
+    let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
+    let input = RunInput { dry_run: true, seed, ..input(runner, &package, hook, trigger.clone(), attempt).0 };
+    let before = Arc::clone(&input.values);
+    let input = Arc::new(input);
+    let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
+    let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
+    let mut said = RunOutput::of(&outcome);
+    let effects = outcome.effects(hook);
+    let mut operations = Vec::new();
+    for operation in effects.operations {
+        operations.push(fate(runner, &package, operation, changed).await);
+    }
+    let failure = effects.failure.or_else(|| commit_values(&runner.packages, hook, effects.values).err());
+    for (_, fate) in &operations {
+        match fate {
+            PredictedResult::Denied(failure) => said.add(&failure.message),
+            PredictedResult::Foreseen(foreseen) => {
+                if let OperationResult::Failed { message, .. } = &foreseen.result {
+                    said.add(message);
+                }
+            }
+            PredictedResult::AfterAnother => {}
+        }
+    }
+    let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
+    let after = runner.packages.documents().values;
+    let run = DryRunHook { hook: hook.to_owned(), trigger, failure, log: outcome.log, before, after, operations, told };
+    Ok(run)
+}
+
+/// What would come of an operation.
+async fn fate(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    operation: &Operation,
+    changed: &mut BTreeMap<ObjectRef, bool>,
+) -> (Operation, PredictedResult) {
+    let checked = match check(&runner.env, package, operation).await {
+        Ok(checked) => checked,
+        Err(failure) => return (operation.clone(), PredictedResult::Denied(failure)),
+    };
+    match changed.get(&checked.target) {
+        None => {}
+        // It exists by then, whatever it looks like.
+        Some(true) if matches!(checked.action, Action::CreateIfNotExists { .. }) => {
+            let result = OperationResult::Unchanged;
+            return (
+                checked,
+                PredictedResult::Foreseen(Box::new(ForeseenOperation { result, before: None, after: None })),
+            );
+        }
+        Some(_) => return (checked, PredictedResult::AfterAnother),
+    }
+    let foreseen =
+        policy::hook_writer(&runner.gate, package.origin()).foresee(&checked, &JqPatches::new(&runner.packages)).await;
+    if !matches!(foreseen.result, OperationResult::Failed { .. } | OperationResult::Skipped) {
+        let exists = !matches!(checked.action, Action::Delete { .. });
+        changed.insert(checked.target.clone(), exists);
+    }
+    (checked, PredictedResult::Foreseen(Box::new(foreseen)))
+}

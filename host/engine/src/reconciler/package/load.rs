@@ -1,0 +1,248 @@
+//! From a bundle to the active package: fetch, compile, link and activate.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
+use barbless_domain::event::{Answer, Failure, Loaded};
+use barbless_domain::input::Intent;
+use barbless_domain::package::PackageType;
+use barbless_domain::release::adoption::with_helm_values;
+use barbless_domain::release::{ReleaseStatus, rendering};
+use barbless_sandbox::World;
+use serde_json::Value;
+
+use super::jq::Filters;
+use super::requirements::unmet_by;
+use super::values::{restored, tell, with_global};
+use super::{LinkedComponent, LoadedPackage, Packages};
+use crate::reconciler::environment::library::{Compiled, Loan};
+use crate::reconciler::gate::{approvals, permissions, policy};
+use crate::reconciler::records;
+use crate::report::failure_of;
+
+/// Pause after the API server did not answer while a package was loaded, in milliseconds.
+const RETRY_MS: u64 = 5_000;
+/// Pause before a version whose requirements are not met is looked at again, unless the platform changes before.
+const UNMET_RETRY_MS: u64 = 60_000;
+
+/// Fetches the bundle of a version.
+pub(crate) async fn deploy(packages: &Packages, version: &str) -> Result<(), Failure> {
+    let source = packages.env.instance.bundles.fetch(version).await?;
+    packages.data().fetched = Some(source);
+    Ok(())
+}
+
+/// Reads the bundle that was fetched last; keeps it as the candidate.
+pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) -> Result<Loaded, Answer> {
+    let fetched = packages.data().fetched.take();
+    // Another attempt fetches again: the bundle may have been mended.
+    let source = match fetched {
+        Some(source) => source,
+        None => packages.env.instance.bundles.fetch(version).await?,
+    };
+    let (compiled, loan) = packages.env.services.library.open(&packages.env.services.sandbox, source).await?;
+    let found = compiled.package.manifest.version.to_string();
+    if found != version {
+        return Err(Failure::new("VersionMismatch", format!("package.yaml: version is {found}, not {version}"))
+            .hint("the version of package.yaml and spec.packageVersion must be the same")
+            .into());
+    }
+    for ignored in barbless_domain::deckhouse::ignored::conditions(&compiled.package) {
+        tracing::warn!(target: "barbless::application", application = %packages.env.id, "{}", ignored.message);
+        packages.env.caution(ignored.message);
+    }
+    let mut loaded = link(packages, compiled, loan).await?;
+    // The package is good; that the API server does not answer passes.
+    let history = records::history(&packages.env, intent).await.map_err(transient)?;
+    let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
+    let name = &loaded.package.manifest.name;
+    let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));
+    if let Some(other) = foreign.and_then(|it| it.package).filter(|_| !intent.is_uninstalling()) {
+        return Err(transient(rendering::values_of_another_package(&packages.env.id, &other)).into());
+    }
+    policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
+    approvals::check(&packages.env, &loaded.package).await?;
+    let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
+    for record in deployed.into_iter().chain(history.last()) {
+        packages.env.instance.redactor.add_record(record, Some(&loaded.package));
+    }
+    // Taking such a version into use would suspend the application, and so uninstall the version that works.
+    let upgrades = deployed.is_some_and(|record| record.package.1 != found) && !intent.is_uninstalling();
+    if upgrades
+        && !packages.env.id.is_module()
+        && let unmet @ [_, ..] = unmet_by(&packages.env, &loaded).as_slice()
+    {
+        let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
+        let hint = "the installed version stays until the requirements of the new one are met";
+        return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) }.into());
+    }
+    let active = packages.current().ok();
+    Box::pin(approvals::report_widening(
+        &packages.env,
+        &loaded.package,
+        active.as_ref().map(|it| &*it.package),
+        deployed,
+    ))
+    .await;
+    // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
+    let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
+    loaded.deployed_settings = comparable.map(|record| record.settings.clone());
+    let facts = Loaded {
+        version: found,
+        hooks: loaded.hooks.iter().map(|hook| hook.declaration.clone()).collect(),
+        release: !history.is_empty(),
+        installed: deployed.map(|record| record.package.1.clone()),
+    };
+    let (helm_values, hook_values) = records::values(&history, suspended);
+    let mut data = packages.data();
+    data.released_settings =
+        history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
+    data.helm_values = helm_values;
+    data.recorded = hook_values;
+    data.candidate = Some(Arc::new(loaded));
+    Ok(facts)
+}
+
+/// A failure of the API server, which says nothing about the package or its settings.
+pub(crate) fn transient(failure: Failure) -> Failure {
+    Failure { retry_after_ms: Some(RETRY_MS), ..failure }
+}
+
+/// Links the components of a package, and asks the grant for everything that they want.
+async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<LoadedPackage, Failure> {
+    let Compiled { package, components } = compiled;
+    let id = &packages.env.id;
+    package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
+    let grant = packages.env.instance.grant(&package);
+    let mut declarations = Vec::new();
+    let mut by_path = BTreeMap::new();
+    let mut checkers = Vec::new();
+    let mut enablers = Vec::new();
+    let mut assessors = Vec::new();
+    for (path, component) in &components {
+        let at = |failure: Failure| Failure { message: format!("{path}: {}", failure.message), ..failure };
+        let digest = component.digest().to_owned();
+        let declared = component.hooks().to_vec();
+        let checks_settings = component.has(World::CheckSettings);
+        let prepared = packages
+            .env
+            .services
+            .sandbox
+            .prepare(component, &packages.env.id, &grant)
+            .map_err(|error| at(Failure::new(error.reason(), crate::report::chain(&error)).hint(error.hint())))?;
+        let linked = Arc::new(LinkedComponent { path: path.clone(), digest, prepared });
+        let decides = component.has(World::CheckEnabled);
+        if decides {
+            if !id.is_module() || id.is_global() {
+                let failure = Failure::new("WrongExport", "check-enabled is supported only for modules");
+                return Err(at(failure.hint("remove it: applications have requirements, and global hooks always run")));
+            }
+            enablers.push(Arc::clone(&linked));
+        }
+        // A Go program can consist of a settings check.
+        if !((decides || checks_settings || component.has_only_unbound_hooks()) && declared.is_empty()) {
+            declarations.push(ComponentDeclarations {
+                component: path.clone(),
+                hooks: declared,
+                exports_filter: component.has(World::Filter),
+            });
+        }
+        by_path.insert(path.clone(), Arc::clone(&linked));
+        if component.has(World::AssessHealth) {
+            assessors.push(Arc::clone(&linked));
+        }
+        if checks_settings {
+            checkers.push(linked);
+        }
+    }
+    let mut problems = v1::replace(&mut declarations, &package.bindings);
+    if !id.is_module() {
+        problems.extend(package.bindings.values().flat_map(|configuration| configuration.outside(id.namespace())));
+    }
+    if !problems.is_empty() {
+        return Err(failure_of(&problems));
+    }
+    let hooks = Hooks::check(declarations).map_err(|problems| failure_of(&problems))?;
+    hooks.check_stages(id).map_err(|problems| failure_of(&problems))?;
+    if !packages.env.id.is_module() {
+        hooks.refuse_webhooks().map_err(|problems| failure_of(&problems))?;
+    }
+    let hooks: Vec<Hook> = hooks.iter().cloned().collect();
+    let components: BTreeMap<String, Arc<LinkedComponent>> = hooks
+        .iter()
+        .filter_map(|hook| Some((hook.name().to_owned(), Arc::clone(by_path.get(&hook.component)?))))
+        .collect();
+    let filters = Filters::read(&packages.env.services.sandbox, &packages.jq, &hooks, &package.bindings).await?;
+    let loaded = LoadedPackage {
+        package,
+        grant,
+        hooks,
+        components,
+        checkers,
+        enablers,
+        assessors,
+        filters,
+        deployed_settings: None,
+        _loan: loan,
+    };
+    Ok(LoadedPackage {
+        grant: permissions::check_bindings(&packages.env, &loaded.hooks, &loaded.grant).await?,
+        ..loaded
+    })
+}
+
+/// The candidate takes the place of the package in force. What hooks have set stays, in this process or in one before it,
+/// as far as the package still has these hooks and its schemas allow it.
+pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure> {
+    let mut data = packages.data();
+    let Some(candidate) = data.candidate.take() else {
+        return Err(Failure::new("InternalError", "no package was loaded"));
+    };
+    // A deletion that goes on in another process has no step that checks settings, and its hooks need them all the
+    // same. Settings that the schema refuses are as good as none.
+    let hooks = candidate.hooks.iter().map(|hook| hook.name().to_owned()).collect();
+    packages.env.services.metrics.keep_hooks(&packages.env.id.to_string(), &hooks);
+    let recorded = std::mem::take(&mut data.recorded);
+    let patches = match (data.unrestored.take(), &data.values) {
+        // It is the first package of this process.
+        _ if data.current.is_none() => recorded,
+        (Some(waiting), _) => waiting,
+        (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
+    };
+    let patches = patches.only_of(&hooks);
+    let desired = &intent.desired;
+    let refused = packages.env.id.is_module() && desired.settings.is_null();
+    let restore = |settings| {
+        let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
+        restored(package, settings, &patches)
+    };
+    // The settings of the object are meant for the version that it names.
+    let is_superseded = desired.version != candidate.package.manifest.version.to_string();
+    let settings =
+        if desired.settings.is_null() || is_superseded { &data.released_settings } else { &desired.settings };
+    packages.env.instance.redactor.add_settings(settings, Some(&candidate.package));
+    let values = match restore(settings.clone()) {
+        Ok((values, unfit)) if !refused => {
+            tell(&packages.env, &unfit);
+            Some(values)
+        }
+        _ => {
+            let values = restore(Value::Null).ok().map(|(values, _)| values);
+            data.unrestored = Some(patches);
+            values
+        }
+    };
+    data.values = values.map(|values| with_global(&packages.env, values));
+    data.applied = None;
+    data.current = Some(candidate);
+    Ok(())
+}
+
+/// Forgets the package.
+pub(crate) fn undeploy(packages: &Packages) {
+    let mut data = packages.data();
+    data.fetched = None;
+    data.candidate = None;
+    data.current = None;
+}

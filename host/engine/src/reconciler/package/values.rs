@@ -1,0 +1,175 @@
+//! Computes the values from the settings and from what hooks have set.
+
+use std::sync::Arc;
+
+use barbless_domain::event::Failure;
+use barbless_domain::input::Intent;
+use barbless_domain::package::{Package, Problem};
+use barbless_domain::release::adoption::with_helm_values;
+use barbless_domain::run::ValuesChange;
+use barbless_domain::values::{Computed, Patches, Unfit, Values};
+use barbless_sandbox::Verdict;
+use serde_json::{Map, Value};
+
+use super::Packages;
+use super::load::transient;
+use crate::reconciler::environment::Environment;
+use crate::reconciler::records;
+use crate::report::failure_of;
+
+/// Checks the settings and computes the values.
+pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Value) -> Result<(), Failure> {
+    let mut helm_values = packages.data().helm_values.clone();
+    let take_over = intent.desired.take_over;
+    if take_over {
+        let history = records::read(&packages.env, intent, true).await.map_err(transient)?;
+        (helm_values, _) = records::values(
+            &history,
+            records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?,
+        );
+    }
+    configure_with(packages, settings, &helm_values).await
+}
+
+/// Computes the values again if Helm's have changed since: Helm may upgrade or uninstall a release that awaits adoption.
+pub(crate) async fn follow_helm_values(
+    packages: &Packages,
+    intent: &Intent,
+    helm_values: &Map<String, Value>,
+) -> Result<(), Failure> {
+    if packages.data().helm_values == *helm_values {
+        return Ok(());
+    }
+    let settings = intent.desired.settings.clone();
+    Box::pin(configure_with(packages, settings, helm_values)).await
+}
+
+/// Computes the values again with these values of hooks.
+pub(crate) async fn replace_hook_values(packages: &Packages, intent: &Intent, patches: Patches) -> Result<(), Failure> {
+    packages.data().unrestored = Some(patches);
+    let settings = intent.desired.settings.clone();
+    configure(packages, intent, settings).await
+}
+
+async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<String, Value>) -> Result<(), Failure> {
+    let package = packages.current()?;
+    let (layered, settings) = with_helm_values(&package.package, settings, helm_values);
+    packages.env.instance.redactor.add_settings(&settings, Some(&package.package));
+    // What hooks have set stays; rules that compare, compare with what was applied last.
+    let compute = || {
+        let data = packages.data();
+        if let Some(deployed) = package.deployed_settings.as_ref().filter(|_| data.applied.is_none()) {
+            barbless_domain::values::effective_settings(&package.package, &settings, Some(deployed))?;
+        }
+        if let Some(waiting) = &data.unrestored {
+            return restored(Arc::clone(&layered), settings.clone(), waiting);
+        }
+        let patches = data.values.as_ref().map(|values| values.patches().clone()).unwrap_or_default();
+        values_of(Arc::clone(&layered), settings.clone(), patches, data.applied.as_ref())
+            .map(|values| (values, Vec::new()))
+    };
+    let (values, _) = compute().map_err(|problems| failure_of(&problems))?;
+    let instance = Arc::new(packages.env.instance.identity(&package.package));
+    for checker in &package.checkers {
+        let outcome = checker.prepared.check_settings(&instance, &values.computed().settings).await;
+        match outcome.answer {
+            Ok(Verdict::Allow { warnings }) => {
+                for warning in warnings {
+                    packages.env.caution(warning);
+                }
+            }
+            Ok(Verdict::Reject { reason }) => {
+                return Err(Failure::new("SettingsRejected", format!("{}: {reason}", checker.path))
+                    .hint("fix spec.settings as described in the message"));
+            }
+            Err(error) => {
+                let message = format!("{}: checking the settings: {}", checker.path, crate::report::chain(&error));
+                return Err(Failure::new(error.reason(), message).hint(error.hint()));
+            }
+        }
+    }
+    let _one_at_a_time = packages.committing.lock().await;
+    // A hook may have set values while the checks ran; they stay.
+    let (values, unfit) = compute().map_err(|problems| failure_of(&problems))?;
+    tell(&packages.env, &unfit);
+    let mut data = packages.data();
+    data.values = Some(with_global(&packages.env, values));
+    data.helm_values.clone_from(helm_values);
+    data.unrestored = None;
+    Ok(())
+}
+
+/// Gives the values of a module the global values of this moment.
+pub(crate) fn with_global(env: &Environment, values: Values) -> Values {
+    if !env.id.is_module() {
+        return values;
+    }
+    let global = env.services.platform.borrow().global();
+    values.with_global(global)
+}
+
+pub(crate) fn restored(
+    package: Arc<Package>,
+    settings: Value,
+    patches: &Patches,
+) -> Result<(Values, Vec<Unfit>), Vec<Problem>> {
+    let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
+    Values::restored(package, settings, patches, bytes)
+}
+
+/// What a hook set before and does not fit any more is no reason to stop: the hook will set what does.
+pub(crate) fn tell(env: &Environment, unfit: &[Unfit]) {
+    for Unfit { hook, problems } in unfit {
+        let why: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        let why = why.join("; ");
+        tracing::warn!(application = %env.id, hook, why, "values set by the hook are dropped");
+        env.caution(format!("the values set by hook '{hook}' are no longer valid and are dropped: {why}"));
+    }
+}
+
+pub(crate) fn values_of(
+    package: Arc<Package>,
+    settings: Value,
+    patches: Patches,
+    applied: Option<&Computed>,
+) -> Result<Values, Vec<Problem>> {
+    let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
+    Values::new(package, settings, patches, applied, bytes)
+}
+
+pub(crate) fn check_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<(), Failure> {
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let data = packages.data();
+    let Some(values) = &data.values else { return Err(without_values(hook)) };
+    values.apply_changes(hook, changes).map(|_| ()).map_err(|problems| crate::report::failure_of(&problems))
+}
+
+/// Keeps the values that a run set. They were checked before the operations, and nobody else commits meanwhile; a new
+/// package may have been taken into use, so the whole document is validated again.
+pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<bool, Failure> {
+    if changes.is_empty() {
+        return Ok(false);
+    }
+    let mut data = packages.data();
+    let Some(values) = &data.values else { return Err(without_values(hook)) };
+    let changed = values.apply_changes(hook, changes).map_err(|problems| crate::report::failure_of(&problems))?;
+    let differs = changed.computed().digest != values.computed().digest;
+    data.values = Some(changed);
+    Ok(differs)
+}
+
+/// Only hooks of a deletion run before any settings were found valid.
+fn without_values(hook: &str) -> Failure {
+    Failure::new(
+        "ValuesUnavailable",
+        format!(
+            "hook '{hook}' sets values, and there are none: neither spec.settings nor the defaults satisfy the schema"
+        ),
+    )
+    .hint(
+        "change the hook to set no values, or skip the delete hooks with the annotation \
+         packages.deckhouse.io/skip-delete-hooks",
+    )
+}

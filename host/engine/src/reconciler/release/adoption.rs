@@ -1,0 +1,48 @@
+//! Checks with dry runs that adopting a Helm release disturbs nothing.
+
+use barbless_cluster::{Cluster, Record, harmless, helm_marks};
+use barbless_domain::event::Failure;
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::input::Intent;
+use barbless_domain::release::adoption::{self, Adoption};
+use barbless_domain::release::{Plan, ReleaseStatus, conflict};
+
+use crate::reconciler::environment::cluster_failure;
+
+/// The adoption that the next apply would be, if it is one.
+pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adoption<'a>> {
+    Record::awaiting_adoption(history).map(|helm| Adoption {
+        chart: &helm.package,
+        is_deployed: helm.status == ReleaseStatus::Deployed,
+        objects: &helm.objects,
+        allows_changes: intent.options.adoption_allows_changes,
+    })
+}
+
+/// Tries the plan with dry runs, and lets the adoption judge the result.
+pub(crate) async fn check(
+    cluster: &Cluster,
+    intent: &Intent,
+    adoption: &Adoption<'_>,
+    plan: &Plan,
+) -> Result<(), Failure> {
+    let rules = conflict::read(&intent.desired.field_conflicts)?;
+    let dry_run = Cluster::new(harmless(cluster.client().clone()));
+    adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
+}
+
+/// Stops a take-over of objects that Helm installed, when no record of Helm's was found.
+pub(crate) async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
+    let mut marked = Vec::new();
+    for target in plan.objects().map(|it| &it.target) {
+        let live = match cluster.get(target).await {
+            Err(barbless_cluster::Error::KindNotServed { .. }) => None,
+            live => live.map_err(cluster_failure)?,
+        };
+        let live = live.filter(|it| it["metadata"]["labels"][INSTANCE_LABEL].is_null());
+        if live.as_ref().and_then(helm_marks).is_some_and(|marks| marks.are_of(&plan.application)) {
+            marked.push(target);
+        }
+    }
+    adoption::check_unrecorded(&marked, intent.options.adoption_allows_changes)
+}

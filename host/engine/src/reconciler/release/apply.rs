@@ -1,0 +1,97 @@
+//! Applies a plan as a new revision.
+
+use barbless_cluster::{DeployError, NewRevision};
+use barbless_domain::endpoint::endpoints;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::AdmittedPlan;
+use barbless_domain::input::Intent;
+use barbless_domain::limits;
+use barbless_domain::release::{ReleaseAction, ReleaseIdentity, conflict, history};
+use jiff::Timestamp;
+use tokio_util::sync::CancellationToken;
+
+use super::progress::reporting_options;
+use super::{Release, executor, lasting};
+use crate::reconciler::health;
+
+/// Applies the plan that was made last.
+pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
+    let package = release.packages.current()?;
+    let Some(planned) = release.cache().planned.clone() else {
+        return Err(Failure::new("InternalError", "nothing was rendered").into());
+    };
+    let (admitted, identity) = Box::pin(planned.admit(release, intent)).await?;
+    let computed = release.packages.computed();
+    let settings = release.packages.documents().settings;
+    let patches = release.packages.patches();
+    let revision = NewRevision {
+        plan: &planned.plan,
+        action: match planned.plan.action {
+            ReleaseAction::Install => history::Action::Install,
+            _ => history::Action::Upgrade,
+        },
+        package_version: &package.package.manifest.version.to_string(),
+        settings: &settings,
+        notes: &planned.notes,
+        owner: &release.env.services.owner,
+        now: Timestamp::now(),
+        rollback_of: None,
+        set_aside: None,
+        seed: planned.identity.seed.as_deref(),
+        patches: &patches,
+        take_over: intent.desired.take_over,
+        kept_revisions: history::KEPT_REVISIONS,
+    };
+    deploy(release, intent, &admitted, revision, Some(identity), planned.conflict_rules(intent)?, token).await?;
+    if planned.resumes
+        && let Err(error) = release.env.cluster.delete_suspended_release(&release.env.id).await
+    {
+        // Release records take precedence over it, and it is garbage collected with the Application.
+        tracing::warn!(application = %release.env.id, error = error.chain(), "cannot delete the Secret of the suspension");
+    }
+    release.packages.data().applied = computed;
+    Ok(())
+}
+
+/// Applies a plan as a new revision.
+pub(crate) async fn deploy(
+    release: &Release,
+    intent: &Intent,
+    admitted: &AdmittedPlan,
+    revision: NewRevision<'_>,
+    mut identity: Option<ReleaseIdentity>,
+    rules: Vec<conflict::Rule>,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
+    let plan = admitted.plan();
+    let redactor = &release.env.instance.redactor;
+    // A rollback applies objects and settings that this process has not rendered.
+    if let Some(identity) = &mut identity {
+        redactor.add_paths(&identity.secret_settings);
+        identity.secret_settings = redactor.paths();
+        identity.exemptions = Some(release.gate.exemptions());
+    }
+    let identity = identity.as_ref();
+    redactor.add_settings(revision.settings, None);
+    redactor.add_objects(plan.objects().map(|it| &it.object));
+    let settings = release.packages.data().public_settings(intent, revision.settings, identity);
+    release.cache().lasting = None;
+    let (mut options, reported) = reporting_options(release, limits::APPLY_DEADLINE, token);
+    options.rules = rules;
+    let result = Box::pin(executor::deploy(&release.env.cluster, admitted, revision, identity, options)).await;
+    reported.await;
+    result.map_err(deploy_failure)?;
+    release.cache().lasting = Some(lasting(plan.inventory()));
+    release.cache().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
+    health::watch(&release.health, intent, &plan.digest, &plan.objects);
+    release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
+    Ok(())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
+pub(crate) fn deploy_failure(error: DeployError) -> Answer {
+    if error.is_cancelled() {
+        return Answer::Cancelled;
+    }
+    Answer::Failed(Failure { hint: error.hint().map(str::to_owned), ..Failure::new(error.reason(), error.chain()) })
+}

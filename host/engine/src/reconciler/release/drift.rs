@@ -1,0 +1,79 @@
+//! Finds missing and edited objects, and undoes the edits that the pipeline asks for.
+
+use std::sync::Arc;
+
+use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::{DataAtRisk, DeletionRule};
+use barbless_domain::input::Intent;
+
+use super::planning::planned;
+use super::{Release, executor, lasting};
+use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::health;
+
+/// Compares the cluster with the release. It writes nothing.
+pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
+    let mut report = DriftReport { missing: missing(release).await?, edits: Vec::new() };
+    let planned = release.cache().planned.clone().filter(|_| intent.options.drift.is_some());
+    // While a rollback holds, the last plan is not what is deployed.
+    let applied = planned.filter(|it| !it.facts().released.is_some_and(|last| last.holds_against(&it.plan.digest)));
+    let Some(plan) = applied.map(|it| Arc::clone(&it.plan)) else { return Ok(report) };
+    health::watch(&release.health, intent, &plan.digest, &plan.objects);
+    let rules = intent.drift_rules(&plan)?;
+    for object in &plan.objects {
+        match Box::pin(release.env.cluster.compare_object(&release.env.id, object, &rules)).await {
+            Ok(edit) => report.edits.extend(edit),
+            // Its message may quote the edited values.
+            Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
+                let state = EditState::Rejected(error.reason().to_owned());
+                report.edits.push(ObjectEdit {
+                    target: object.target.clone(),
+                    fields: Vec::new(),
+                    fingerprint: 0,
+                    state,
+                });
+            }
+            Err(error) => return Err(cluster_failure(error)),
+        }
+    }
+    report.edits.iter_mut().flat_map(|it| &mut it.fields).for_each(|field| release.env.instance.redactor.redact(field));
+    Ok(report)
+}
+
+/// Renders again, and undoes edits without a new revision if the result is the deployed one.
+pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectEdit]) -> Result<Correction, Answer> {
+    let planned = Box::pin(planned(release, intent, intent.desired.maintenance, intent.desired.take_over)).await?;
+    if !planned.is_deployed() {
+        return Ok(Correction::RenderChanged);
+    }
+    // No object is deleted, and the executor skips an edit whose correction would scale PVCs away.
+    let data = (DeletionRule::NeedsApproval(intent.desired.generation), DataAtRisk::default());
+    let admitted = Box::pin(planned.proposal.admit(&release.gate, data)).await?;
+    let (rules, mut corrected) = (intent.drift_rules(admitted.plan())?, Vec::new());
+    for edit in edits {
+        if Box::pin(executor::undo_edit(&release.env.cluster, &admitted, &rules, edit))
+            .await
+            .map_err(cluster_failure)?
+        {
+            corrected.push(edit.target.clone());
+        }
+    }
+    Ok(Correction::Applied(corrected))
+}
+
+/// How many objects of the release are not in the cluster. A certificate that is due for renewal counts as one.
+async fn missing(release: &Release) -> Result<u32, Failure> {
+    let cluster = &release.env.cluster;
+    let known = release.cache().lasting.clone();
+    let targets = match known {
+        Some(targets) => targets,
+        None => {
+            let record = cluster.latest_release(&release.env.id).await.map_err(cluster_failure)?;
+            lasting(record.map(|record| record.inventory()).unwrap_or_default())
+        }
+    };
+    let missing = cluster.missing_items(&release.env.id, &targets).await.map_err(cluster_failure)?;
+    let is_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
+    Ok(u32::try_from(missing.len() + usize::from(is_due)).unwrap_or(u32::MAX))
+}

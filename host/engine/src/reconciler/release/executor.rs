@@ -1,0 +1,72 @@
+//! The only place where the engine writes or deletes the objects of a release. Each function takes what the gate has admitted.
+
+use barbless_cluster::{
+    AfterRemoval, Cluster, DeployError, Error, NewRevision, PurgeReport, Record, ReleaseError, ReleaseOptions,
+};
+use barbless_domain::drift::ObjectEdit;
+use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::release::conflict::Rule;
+
+/// Applies the plan as a new revision.
+pub(super) async fn deploy(
+    cluster: &Cluster,
+    admitted: &AdmittedPlan,
+    revision: NewRevision<'_>,
+    identity: Option<&ReleaseIdentity>,
+    options: ReleaseOptions,
+) -> Result<(), DeployError> {
+    let plan = admitted.plan();
+    cluster
+        .deploy_with_identity(&plan.application, NewRevision { plan, ..revision }, identity, &options)
+        .await
+        .map(drop)
+}
+
+/// Applies the plan without a release record.
+pub(super) async fn apply(
+    cluster: &Cluster,
+    admitted: &AdmittedPlan,
+    options: ReleaseOptions,
+) -> Result<(), ReleaseError> {
+    cluster.apply_release(admitted.plan(), &options).await.map(drop)
+}
+
+/// Undoes one edit, and returns whether it did.
+pub(super) async fn undo_edit(
+    cluster: &Cluster,
+    admitted: &AdmittedPlan,
+    rules: &[Rule],
+    edit: &ObjectEdit,
+) -> Result<bool, Error> {
+    let plan = admitted.plan();
+    match plan.objects.iter().find(|it| it.target == edit.target) {
+        Some(object) => cluster.undo_edit(&plan.application, object, rules, edit).await,
+        None => Ok(false),
+    }
+}
+
+/// Removes the objects and then the records.
+pub(super) async fn remove(
+    cluster: &Cluster,
+    admitted: &AdmittedPlan,
+    (record, owner): (&mut Record, &str),
+    options: ReleaseOptions,
+) -> Result<(), DeployError> {
+    cluster.remove_release(admitted.plan(), record, owner, AfterRemoval::Forget, &options).await.map(drop)
+}
+
+/// Removes the objects, and leaves the records alone.
+pub(super) async fn remove_objects(
+    cluster: &Cluster,
+    admitted: &AdmittedPlan,
+    options: ReleaseOptions,
+) -> Result<(), ReleaseError> {
+    cluster.uninstall(admitted.plan(), &options).await.map(drop)
+}
+
+/// Deletes the application's objects of the admitted kinds.
+pub(super) async fn purge(cluster: &Cluster, application: &ApplicationId, admitted: &AdmittedPurge) -> PurgeReport {
+    cluster.purge_orphans(application, admitted.kinds()).await
+}

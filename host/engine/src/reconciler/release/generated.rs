@@ -1,0 +1,188 @@
+//! Loads and rotates the generated values of a release, and protects Secrets whose values no record has.
+
+use std::collections::BTreeSet;
+
+use barbless_cluster::{Record, SuspendedRelease};
+use barbless_domain::event::Failure;
+use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::input::Intent;
+use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
+use barbless_domain::request::ROTATE_SECRETS;
+use barbless_template::{GeneratedValues, ReleaseState};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::manifests::{Manifests, ReleaseRenderer};
+use crate::reconciler::environment::seed::Seed;
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::package::values::replace_hook_values;
+
+/// Names of Secrets, each with a key.
+pub(super) type SecretKeys = BTreeSet<(String, String)>;
+
+/// What the next render starts from. Requested rotations are carried out, and noted in `identity`.
+pub(super) async fn load(
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+    suspended: Option<SuspendedRelease>,
+    identity: &mut ReleaseIdentity,
+) -> Result<ReleaseState, Failure> {
+    let mut state = ReleaseState::default();
+    state.clock_unix_ms = env.instance.now().0.try_into().ok();
+    if let Some(record) = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed) {
+        state.deployed = expected_data(record);
+        // A new value would be an upgrade, which ends the rollback.
+        state.frozen = record.set_aside.is_some();
+    } else if let Some(suspended) = suspended {
+        let mask = suspended.identity.render.and_then(|it| serde_json::from_value(it.lookup_mask).ok());
+        (state.lookup_mask, state.frozen) = (mask.unwrap_or_default(), true);
+        (state.deployed, state.suspended) = (suspended.manifests.clone(), suspended.manifests);
+    }
+    match &identity.generated_values {
+        Some(stored) => {
+            // The error of the parser would quote values.
+            state.values = Deserialize::deserialize(stored).map_err(|_| {
+                Failure::new(rendering::VALUES_LOST, "the generated values in the release record cannot be read")
+                    .hint("run the version of Barbless that wrote the record, or restore the record from a backup")
+            })?;
+        }
+        None => {
+            state.import_seed = identity.seed.as_deref().and_then(Seed::parse).map(|seed| seed.0);
+            state.import_from = recorded_manifests(history, &state);
+        }
+    }
+    if !state.values.is_empty() {
+        env.instance.redactor.add_texts(state.values.secrets());
+        let requests = intent.options.rotations.clone();
+        for item in requests.difference(&identity.rotations) {
+            let (secret, key) = rendering::rotation_target(item);
+            if !state.values.rotate(secret, key) {
+                let text = format!(
+                    "{ROTATE_SECRETS}: '{item}' names no generated value; check the name, or delete the Secret if the \
+                     templates keep it with lookup"
+                );
+                tracing::warn!(application = %env.id, "{text}");
+                env.progress(text);
+            }
+        }
+        identity.rotations = requests;
+    }
+    Ok(state)
+}
+
+/// The `SECRET/KEY` entries of a revision whose values were rotated since.
+pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
+    let Some(target) = history.iter().find(|it| it.revision == revision) else { return Vec::new() };
+    let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+    let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
+        identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
+    };
+    let (current, earlier) = (values(deployed.and_then(Record::identity)), values(target.identity()));
+    let secrets = target.objects.iter().filter(|it| it.target.gvk.is_core("Secret"));
+    let restored: BTreeSet<String> = secrets
+        .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))
+        .collect();
+    current.rotated_since(&earlier).filter(|key| restored.contains(*key)).map(str::to_owned).collect()
+}
+
+fn recorded_manifests(history: &[Record], state: &ReleaseState) -> Vec<Value> {
+    match history {
+        [] => state.suspended.clone(),
+        _ => Record::manifests_of(history).into_iter().map(|it| it.object).collect(),
+    }
+}
+
+/// The Secrets and ConfigMaps that a revision left in the cluster and that an upgrade would create again.
+fn expected_data(record: &Record) -> Vec<Value> {
+    let transient: BTreeSet<_> = record.inventory().into_iter().filter(|it| it.transient).map(|it| it.target).collect();
+    let objects = record.objects.iter().filter(|it| !transient.contains(&it.target)).map(|it| &it.object);
+    let hooks = record.hooks.iter().filter(|it| {
+        it.last_run.is_some()
+            && !it.hook.delete_policies.contains(&DeletePolicy::HookSucceeded)
+            && [HookEvent::PreUpgrade, HookEvent::PostUpgrade].iter().any(|event| it.hook.events.contains(event))
+    });
+    let all = objects.chain(hooks.map(|it| &it.hook.object));
+    all.filter(|object| object["kind"] == "Secret" || object["kind"] == "ConfigMap").cloned().collect()
+}
+
+/// Renders, unless new values would replace existing ones that no record has.
+pub(super) async fn render_without_loss(
+    renderer: &ReleaseRenderer<'_>,
+    state: ReleaseState,
+) -> Result<Manifests, Failure> {
+    let ReleaseRenderer { release, intent, history, .. } = *renderer;
+    let awaits_records = release.cache().awaits_records;
+    if awaits_records && !history.is_empty() {
+        // Hooks have generated new values in the meantime. Those of the restored records take their place.
+        Box::pin(replace_hook_values(&release.packages, intent, Record::patches_of(history))).await?;
+    }
+    let result = render_checked(renderer, state).await;
+    let is_waiting = result.as_ref().is_err_and(|failure| awaits_records || failure.reason == rendering::VALUES_LOST);
+    release.cache().awaits_records = is_waiting && history.is_empty();
+    result
+}
+
+async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState) -> Result<Manifests, Failure> {
+    let manifests = Box::pin(renderer.manifests(&state)).await?;
+    let (mut lost, secrets) = lost_values(renderer, &state, &manifests).await?;
+    if lost.is_empty() {
+        return Ok(manifests);
+    }
+    let keeps = renderer.intent.options.keeps_secrets;
+    if keeps {
+        state.import_from.retain(|old| !secrets.iter().any(|live| old["kind"] == "Secret" && name(old) == name(live)));
+        state.import_from.extend(secrets);
+        let manifests = Box::pin(renderer.manifests(&state)).await?;
+        (lost, _) = lost_values(renderer, &state, &manifests).await?;
+        if lost.is_empty() {
+            return Ok(manifests);
+        }
+    }
+    Err(rendering::values_lost(&lost, keeps))
+}
+
+fn name(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+/// The `SECRET/KEY` entries that would be overwritten, and their live Secrets.
+async fn lost_values(
+    renderer: &ReleaseRenderer<'_>,
+    state: &ReleaseState,
+    manifests: &Manifests,
+) -> Result<(Vec<String>, Vec<Value>), Failure> {
+    let ReleaseRenderer { release, package, history, identity, .. } = *renderer;
+    let id = &release.env.id;
+    let mut suspects = manifests.new_secret_keys.clone();
+    if !suspects.is_empty() && identity.generated_values.is_some() {
+        for secret in recorded_manifests(history, state).iter().filter(|it| it["kind"] == "Secret") {
+            let data = rendering::secret_data(secret);
+            suspects.retain(|(secret_name, key)| secret_name != name(secret) || !data.contains_key(key.as_str()));
+        }
+    }
+    // Hooks generate values too, and there is no telling which keys have them.
+    let suspects_all = history.is_empty() && state.suspended.is_empty() && !package.hooks.is_empty();
+    let (mut lost, mut secrets) = (Vec::new(), Vec::new());
+    let objects = manifests.objects.iter().map(|it| &it.object);
+    for manifest in objects.flat_map(|it| it["items"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice)) {
+        let Some(mut target) = ObjectRef::of(manifest).ok().filter(|it| it.gvk.is_core("Secret")) else { continue };
+        if target.namespace.is_empty() {
+            id.namespace().clone_into(&mut target.namespace);
+        }
+        let is_suspect = |key: &&str| suspects_all || suspects.contains(&(target.name.clone(), (*key).to_owned()));
+        // What the package may not write is refused later, and must not be read for it here.
+        let is_granted =
+            barbless_domain::grant::needs::MissingPermission::of_rendered(id, &package.grant, &target, "").is_none();
+        if !is_granted || !rendering::secret_data(manifest).keys().any(is_suspect) {
+            continue;
+        }
+        let live = release.env.cluster.get(&target).await.map_err(cluster_failure)?;
+        let Some(live) = live.filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == *id.label()) else { continue };
+        let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
+        lost.extend(keys.map(|key| format!("{}/{key}", target.name)));
+        secrets.push(live);
+    }
+    Ok((lost, secrets))
+}

@@ -1,0 +1,251 @@
+//! Renders the manifests of a release: as its deployed revision again if that gives the same objects, otherwise as the next one.
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::event::Failure;
+use barbless_domain::grant::needs::MissingPermission;
+use barbless_domain::input::Intent;
+use barbless_domain::queue::Time;
+use barbless_domain::release::adoption::apply_pins;
+use barbless_domain::release::rendering::RenderContext;
+use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
+use barbless_domain::resources;
+use barbless_template as template;
+use barbless_template::{GeneratedValues, LookupMask, ReleaseState};
+use serde_json::{Value, json};
+
+use super::Release;
+use super::generated::SecretKeys;
+use crate::reconciler::environment::auto_grant::Purpose;
+use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::environment::seed::Seed;
+use crate::reconciler::gate::permissions;
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::templates::lookup::ClusterLookup;
+use crate::reconciler::templates::{RENDER_DEADLINE, View, capabilities, render_with_own_crds};
+use crate::redaction::secrets::Secrets;
+
+/// The output of the templates.
+#[derive(Default)]
+pub(super) struct Manifests {
+    pub(super) objects: Vec<release::Rendered>,
+    pub(super) definitions: Vec<release::Rendered>,
+    pub(super) notes: String,
+    pub(super) warnings: Vec<String>,
+    /// What `lookup` lacked.
+    pub(super) missing: Vec<MissingPermission>,
+    pub(super) generated: GeneratedValues,
+    pub(super) new_secret_keys: SecretKeys,
+    pub(super) context: Option<RenderContext>,
+}
+
+impl Manifests {
+    fn digest(&self) -> Option<&String> {
+        self.context.as_ref()?.output.as_ref()
+    }
+}
+
+/// The values and the effective settings.
+type Documents = (Arc<Value>, Arc<Value>);
+
+pub(super) struct ReleaseRenderer<'a> {
+    pub(super) release: &'a Release,
+    pub(super) intent: &'a Intent,
+    pub(super) package: &'a Arc<LoadedPackage>,
+    pub(super) history: &'a [Record],
+    pub(super) identity: &'a ReleaseIdentity,
+    pub(super) action: ReleaseAction,
+}
+
+impl ReleaseRenderer<'_> {
+    pub(super) async fn manifests(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
+        if !self.package.package.has_chart {
+            return Ok(Manifests { generated: state.values.clone(), ..Manifests::default() });
+        }
+        let documents = self.documents();
+        let next = self.next_context(&documents.1);
+        let Some((record, deployed)) = self.deployed_context(state) else {
+            return self.render(&documents, &next, state).await?;
+        };
+        let applied = self.release.packages.data().applied.clone().map(|it| (it.values, it.settings));
+        let replaced = applied.filter(|applied| *applied != documents);
+        if replaced.is_none() && deployed.inputs == next.inputs {
+            return match self.repeat(record, &documents, deployed, state).await? {
+                Some(repeated) => Ok(repeated),
+                None => self.render(&documents, &next, state).await?,
+            };
+        }
+        let upgrade = self.render(&documents, &next, state).await??;
+        if upgrade.digest() == deployed.output.as_ref() {
+            return Ok(Manifests { context: Some(deployed), ..upgrade });
+        }
+        let Some(replaced) = replaced else { return Ok(upgrade) };
+        // The output may differ only because it is an upgrade. Then the values before the change give that output too.
+        let mut same_values = state.clone();
+        same_values.values = upgrade.generated.clone();
+        if !self.render(&replaced, &next, &same_values).await?.is_ok_and(|before| before.digest() == upgrade.digest()) {
+            return Ok(upgrade);
+        }
+        let mut deployed = deployed;
+        deployed.inputs = next.inputs;
+        Ok(self.repeat(record, &documents, deployed, state).await?.unwrap_or(upgrade))
+    }
+
+    /// The next revision with other generated values.
+    pub(super) async fn reseeded(&self) -> Result<Manifests, Failure> {
+        let documents = self.documents();
+        let seed = Seed(self.release.env.instance.seed()?.0.map(|byte| !byte));
+        self.render_seeded(&documents, &self.next_context(&documents.1), &ReleaseState::default(), seed).await?
+    }
+
+    fn documents(&self) -> Documents {
+        let computed = self.release.packages.documents();
+        (computed.values, computed.settings)
+    }
+
+    fn next_context(&self, settings: &Value) -> RenderContext {
+        let is_install =
+            self.action == ReleaseAction::Install && self.release.env.purpose() != Some(Purpose::SurveyUpgrade);
+        let revision = self.history.last().map_or(1, |record| record.revision.saturating_add(1));
+        let version = self.package.package.manifest.version.to_string();
+        RenderContext::new(revision, is_install, self.release.env.instance.now().0, &version, settings)
+    }
+
+    fn deployed_context(&self, state: &ReleaseState) -> Option<(&Record, RenderContext)> {
+        let record = self.history.iter().rfind(|record| record.status == ReleaseStatus::Deployed)?;
+        if let Some(stored) = record.identity().and_then(|identity| identity.render) {
+            return Some((record, stored));
+        }
+        // Records of 0.1.0 have no context, but most of it follows from the history.
+        let time = record.last_deployed.filter(|_| !record.written_by_helm)?.as_millisecond().unsigned_abs();
+        let failed =
+            self.history.iter().filter(|it| it.revision < record.revision && it.status == ReleaseStatus::Failed);
+        let is_install = failed.count() + 1 == record.revision as usize;
+        let mut context = RenderContext::new(record.revision, is_install, time, &record.package.1, &record.settings);
+        if is_install {
+            context.lookup_mask = json!(LookupMask::of_install(&state.import_from, self.release.env.id.namespace()));
+        }
+        Some((record, context))
+    }
+
+    /// The deployed revision rendered again, if that gives the same objects.
+    async fn repeat(
+        &self,
+        record: &Record,
+        documents: &Documents,
+        deployed: RenderContext,
+        state: &ReleaseState,
+    ) -> Result<Option<Manifests>, Failure> {
+        let mut state = state.clone();
+        state.lookup_mask = serde_json::from_value(deployed.lookup_mask.clone()).unwrap_or_default();
+        let Ok(repeated) = self.render(documents, &deployed, &state).await? else { return Ok(None) };
+        let is_same = match &deployed.output {
+            Some(digest) => repeated.digest() == Some(digest),
+            None => self.plan_digest(&repeated, record.maintenance).await? == record.digest,
+        };
+        Ok(is_same.then_some(repeated))
+    }
+
+    async fn plan_digest(&self, manifests: &Manifests, maintenance: bool) -> Result<String, Failure> {
+        let mut rendered = manifests.objects.clone();
+        apply_pins(&self.identity.pinned_annotations, &mut rendered);
+        let input = PlanInput {
+            application: &self.release.env.id,
+            package: &self.package.package.manifest.name,
+            action: self.action,
+            rendered,
+            definitions: manifests.definitions.clone(),
+            previous: &[],
+            maintenance,
+            skip_hooks: false,
+        };
+        Ok(permissions::checked_plan(&self.release.env, &self.package.grant, input, manifests.missing.clone())
+            .await?
+            .digest)
+    }
+
+    /// The inner error means that the templates reject these inputs. The outer one says nothing about them, so it must never
+    /// be the reason for an upgrade.
+    async fn render(
+        &self,
+        documents: &Documents,
+        at: &RenderContext,
+        state: &ReleaseState,
+    ) -> Result<Result<Manifests, Failure>, Failure> {
+        self.render_seeded(documents, at, state, self.release.env.instance.seed()?).await
+    }
+
+    async fn render_seeded(
+        &self,
+        (values, settings): &Documents,
+        at: &RenderContext,
+        state: &ReleaseState,
+        seed: Seed,
+    ) -> Result<Result<Manifests, Failure>, Failure> {
+        let Self { release, package, identity, .. } = *self;
+        let (cluster, id) = (&release.env.cluster, &release.env.id);
+        let capabilities = capabilities::discover(cluster, &package.package).await?;
+        let kube_version = cluster.version().await.map_err(cluster_failure)?;
+        release.env.instance.redactor.add_found(&Secrets::of([], [&**values]));
+        let view = View {
+            registry: release.env.instance.bundles.registry(id.namespace()),
+            values: Value::clone(values),
+            settings: Value::clone(settings),
+            namespace: id.namespace().to_owned(),
+            name: id.name().to_owned(),
+            revision: at.revision.into(),
+            is_install: at.is_install,
+            kube_version,
+            platform: release.env.services.platform.borrow().clone(),
+            api_versions: capabilities.api_versions(),
+            now: Time(at.now_unix_ms),
+            seed,
+            release_name: Some(identity.name.clone()),
+            certificate_keys: match identity.ecdsa_certificates {
+                true => template::CertificateKeys::Ecdsa,
+                false => template::CertificateKeys::Rsa,
+            },
+        };
+        release.env.instance.redactor.add_texts(view.registry.iter().filter_map(|it| it["dockercfg"].as_str()));
+        let (owner, package, state) = (Arc::clone(&release.env), Arc::clone(package), state.clone());
+        let rendering = release.env.services.sandbox.share().spawn_blocking(move || {
+            let lookup = ClusterLookup::new(&owner, package.grant.clone(), RENDER_DEADLINE, capabilities);
+            drop(owner);
+            (render_with_own_crds(&package.package, view, &lookup, &state), lookup.has_failed(), lookup.into_missing())
+        });
+        let (result, lookup_failed, missing) =
+            rendering.await.map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
+        let output = match result {
+            Ok(output) => output,
+            Err(failure) => {
+                let is_transient = lookup_failed || failure.reason == template::Limit::Deadline.code();
+                // A template may have failed only because a denied `lookup` found nothing.
+                let failure = permissions::require(&release.env, &missing).err().unwrap_or(failure);
+                return if is_transient { Err(failure) } else { Ok(Err(failure)) };
+            }
+        };
+        release.env.instance.redactor.add_texts(output.values.secrets());
+        let rendered = output.rendered;
+        let [mut objects, definitions] = [rendered.manifests, rendered.crds].map(|all| {
+            Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
+        });
+        release.env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
+        for warning in resources::overlay(&self.intent.desired.resource_requests, &mut objects) {
+            tracing::warn!(application = %id, "{warning}");
+        }
+        let mut at = at.clone();
+        at.lookup_mask = json!(output.lookup_mask);
+        at.output = Some(release::digest(objects.iter().chain(&definitions).map(|it| &it.object)));
+        Ok(Ok(Manifests {
+            objects,
+            definitions,
+            notes: rendered.notes.unwrap_or_default(),
+            warnings: rendered.warnings,
+            missing,
+            generated: output.values,
+            new_secret_keys: output.new_secret_keys,
+            context: Some(at),
+        }))
+    }
+}

@@ -1,0 +1,195 @@
+//! Uninstalls a release, and keeps what a later one needs.
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::approval::DELETION_CHECK_FAILED;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
+use barbless_domain::grant::Grant;
+use barbless_domain::input::{Intent, Retention};
+use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal};
+use barbless_domain::{gate as rules, limits};
+use tokio_util::sync::CancellationToken;
+
+use super::apply::deploy_failure;
+use super::progress::reporting_options;
+use super::{Release, delete_hooks, executor, terminating};
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy};
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::records;
+
+fn unknown_loss(failure: &Failure) -> Failure {
+    let message = format!("cannot tell what the removal would delete: {}: {}", failure.reason, failure.message);
+    Failure::new(DELETION_CHECK_FAILED, message)
+        .hint("the check is retried; if it keeps failing, check the RBAC permissions and the API server")
+}
+
+async fn removal_plan(env: &Environment, history: &[Record], last: &Record, skip_hooks: bool) -> Result<Plan, Failure> {
+    Ok(plan_removal(&RemovalInput {
+        application: &env.id,
+        package: &last.package.0,
+        inventory: &env.cluster.inventory_of(history).await.map_err(cluster_failure)?,
+        defined: &last.defined(),
+        hooks: &last.hooks(),
+        skip_hooks,
+    }))
+}
+
+/// Stops a suspension before its first hook if its uninstall would wait for approval.
+pub(crate) async fn check_data_loss(env: &Environment, intent: &Intent, skip_hooks: bool) -> Result<(), Answer> {
+    if gate::deletion_rule(env, intent, ReleaseAction::Uninstall) == DeletionRule::Allowed {
+        return Ok(());
+    }
+    let found = async {
+        let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+        let Some(last) = history.last() else { return Ok(None) };
+        let plan = removal_plan(env, &history, last, skip_hooks).await?;
+        let data = gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default()).await?;
+        Ok::<_, Failure>(Some((plan, data)))
+    };
+    let Some((plan, (rule, at_risk))) = Box::pin(found).await.map_err(|it| unknown_loss(&it))? else { return Ok(()) };
+    gate::record_deletion(env, &rules::check_deletion(&plan, rule, at_risk)?).await
+}
+
+/// The origin of a removal that runs no hook, and so needs no permission.
+pub(crate) fn without_authority(plan: Plan) -> Proposal {
+    let origin = PlanOrigin {
+        package: plan.package.clone(),
+        version: String::new(),
+        requested: Vec::new(),
+        grant: Grant::none(),
+        is_loaded: false,
+    };
+    Proposal { plan: Arc::new(plan), origin, findings: PlanFindings::default() }
+}
+
+/// Deletes the objects of the release and waits until they are observed gone.
+pub(crate) async fn uninstall(
+    release: &Release,
+    intent: &Intent,
+    skip_hooks: bool,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
+    if terminating::applies(&release.env, intent).await {
+        return Box::pin(terminating::uninstall(release, intent, token)).await;
+    }
+    let (cluster, id) = (&release.env.cluster, &release.env.id);
+    let history = records::history(&release.env, intent).await?;
+    let Some(mut record) = history.last().cloned() else {
+        // A suspension has saved the state. From now on, only the PVCs keep it.
+        if intent.desired.deleting
+            && let Some(saved) = records::suspended(&release.env, intent, &history).await?
+        {
+            let is_needed = Box::pin(cluster.save_release_state(id, &saved)).await.map_err(cluster_failure)?;
+            if !is_needed {
+                cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
+            }
+        }
+        return Ok(());
+    };
+    let mut hooks = record.hooks();
+    let verified = if skip_hooks {
+        Vec::new()
+    } else {
+        Box::pin(delete_hooks::verify(release, intent, &record, &mut hooks)).await?
+    };
+    let plan = plan_removal(&RemovalInput {
+        application: id,
+        package: &record.package.0,
+        inventory: &cluster.inventory_of(&history).await.map_err(cluster_failure)?,
+        defined: &record.defined(),
+        hooks: &hooks,
+        skip_hooks,
+    });
+    let data = Box::pin(gate::data_at_risk(&release.env, intent, &plan, &[], DataAtRisk::default()))
+        .await
+        .map_err(|it| unknown_loss(&it))?;
+    let admitted = async { with_hooks(release, &record, plan).await?.admit(&release.gate, data).await };
+    let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
+    let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
+    let is_saved = Box::pin(records::save_for_resume(&release.env, &history, hook_values)).await?;
+    let (options, reported) = reporting_options(release, limits::UNINSTALL_DEADLINE, token);
+    release.health.stop();
+    release.cache().lasting = None;
+    let remover = cluster.with_verified_hooks(verified);
+    let result =
+        Box::pin(executor::remove(&remover, &admitted, (&mut record, &release.env.services.owner), options)).await;
+    reported.await;
+    result.map_err(deploy_failure)?;
+    // The garbage collector would do this too, but later.
+    if is_saved && intent.desired.deleting && cluster.suspended_release(id).await.is_ok_and(|it| it.is_none()) {
+        cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
+    }
+    Ok(())
+}
+
+/// Delete hooks run with the authority of the loaded package, or else with that of the recorded version.
+async fn with_hooks(release: &Release, record: &Record, plan: Plan) -> Result<Proposal, Failure> {
+    if !rules::needs_authority(&plan) {
+        return Ok(without_authority(plan));
+    }
+    let loaded = release.packages.current().ok();
+    let origin = loaded.as_deref().map_or_else(
+        || {
+            let requested = record.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
+            let (package, version) = record.package.clone();
+            PlanOrigin {
+                package,
+                version,
+                grant: release.env.instance.grant_for(&requested),
+                requested,
+                is_loaded: false,
+            }
+        },
+        LoadedPackage::origin,
+    );
+    let mut findings = PlanFindings::default();
+    // Without the package, the release's exemptions are unknown. The hooks passed the policy when the record was written.
+    if loaded.is_some() {
+        let hooks = Vec::from_iter(rules::written(&plan).map(|(target, object, _)| (target, object)));
+        let owned = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)));
+        findings.violations = policy::violations_of(&release.env, &origin.grant, &hooks, &owned).await?;
+    }
+    Ok(Proposal { plan: Arc::new(plan), origin, findings })
+}
+
+/// Lets the `Application` go.
+pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Result<(), Failure> {
+    let (cluster, id) = (&env.cluster, &env.id);
+    if intent.retention.is_some() {
+        match Box::pin(cluster.detach_release_state(id)).await {
+            // The Secret goes with the namespace in any case.
+            Err(_) if terminating::applies(env, intent).await => {}
+            detached => detached.map_err(cluster_failure)?,
+        }
+    }
+    // The step `Finalize` is stored by now, so the marker has served its purpose.
+    if let (Some(Retention::Cascade), Some(uid)) = (intent.retention, &env.instance.uid)
+        && let Err(error) = Box::pin(cluster.delete_marker(id, uid)).await
+    {
+        tracing::warn!(application = %id, error = error.chain(), "cannot delete the deletion marker");
+    }
+    cluster.remove_finalizer(id).await.map(drop).map_err(cluster_failure)
+}
+
+/// Deletes the orphans that the values of the package list.
+pub(crate) async fn purge(release: &Release, intent: &Intent) -> Result<(), Failure> {
+    let are_settings_valid = release.packages.data().valid_values().is_some();
+    let admitted =
+        match barbless_domain::gate::admit_purge(intent, &release.packages.documents().values, are_settings_valid) {
+            Ok(Some(admitted)) if !terminating::applies(&release.env, intent).await => admitted,
+            Ok(_) => return Ok(()),
+            Err(failure) => {
+                release.env.progress(failure.message.clone());
+                release.env.warn(failure).await;
+                return Ok(());
+            }
+        };
+    let report = executor::purge(&release.env.cluster, &release.env.id, &admitted).await;
+    for line in report.lines() {
+        release.env.progress(line);
+    }
+    report.failure().map_or(Ok(()), Err)
+}

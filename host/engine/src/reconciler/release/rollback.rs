@@ -1,0 +1,194 @@
+//! Rolls a release back to an earlier revision.
+
+use std::sync::Arc;
+
+use barbless_cluster::{NewRevision, Record};
+use barbless_domain::catalogue::signature::is_unverified;
+use barbless_domain::event::{Answer, Failure};
+use barbless_domain::gate::DataAtRisk;
+use barbless_domain::input::Intent;
+use barbless_domain::release::revisions::{self, RollbackVerdict};
+use barbless_domain::release::{PlanInput, ReleaseAction, ReleaseStatus, conflict, data_loss, history};
+use barbless_domain::request::ROLLBACK_TO;
+use barbless_domain::values::Patches;
+use jiff::Timestamp;
+use tokio_util::sync::CancellationToken;
+
+use super::apply::deploy;
+use super::planning::Planned;
+use super::{Release, generated};
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy, propose};
+use crate::reconciler::records;
+
+/// Finds out which revision "the one before the last" is and writes its number into the request. A process that goes on
+/// after this one would otherwise count from the revision that the rollback makes.
+pub(crate) async fn pin_rollback(env: &Environment) -> Result<Answer, Failure> {
+    let id = &env.id;
+    let history = env.cluster.release_history(id).await.map_err(cluster_failure)?;
+    let revision = match revisions::rollback_target(&Vec::from_iter(history.iter().map(Record::stored)), 0) {
+        Ok(revision) => revision,
+        Err(failure) => return Ok(Answer::Refused(failure)),
+    };
+    let written = env.cluster.replace_annotation(id, ROLLBACK_TO, "0", Some(&revision.to_string())).await;
+    // If the request is another one by now, the application is told of that one.
+    written.map_err(cluster_failure)?;
+    Ok(Answer::Revision(revision))
+}
+
+/// Makes the objects those of an earlier revision again.
+pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32, token: &CancellationToken) -> Answer {
+    let history = match records::history(&release.env, intent).await {
+        Ok(history) => history,
+        Err(failure) => return Answer::Failed(failure),
+    };
+    let rotated = generated::rotated_since(&history, revision);
+    let (stored, rotated) =
+        (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
+    match revisions::check_rollback(&stored, revision, &rotated) {
+        Ok(RollbackVerdict::Proceed) => {}
+        Ok(RollbackVerdict::AlreadyDone) => return Answer::Done,
+        Ok(RollbackVerdict::NotAuthentic) => {
+            return Answer::Refused(records::not_authentic(&release.env, &format!("v{revision}")));
+        }
+        Err(failure) => return Answer::Refused(failure),
+    }
+    Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
+}
+
+/// Takes the request off, unless it is another one by now.
+pub(crate) async fn settle_rollback(env: &Environment, revision: u32) -> Result<(), Failure> {
+    let id = &env.id;
+    let settled = env.cluster.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
+    settled.map(drop).map_err(cluster_failure)
+}
+
+/// A rollback that has not passed the gate yet.
+struct PreparedRollback<'a> {
+    proposal: Proposal,
+    target: &'a Record,
+    last: &'a Record,
+    patches: Patches,
+    restoring_rules: Vec<conflict::Rule>,
+}
+
+async fn prepare_rollback<'a>(
+    release: &Release,
+    intent: &Intent,
+    history: &'a [Record],
+    revision: u32,
+) -> Result<PreparedRollback<'a>, Answer> {
+    let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
+        return Err(Failure::new("NoSuchRevision", format!("there is no revision {revision} any more")).into());
+    };
+    // A process that finds a request for a rollback when it starts has no package in force yet.
+    let (grant, requested, patches) = match release.packages.current() {
+        Ok(package) => {
+            let manifest = &package.package.manifest;
+            let is_loaded = manifest.version.to_string() == target.package.1;
+            match target.identity().and_then(|it| it.requested_permissions).filter(|_| !is_loaded) {
+                // Anybody who may write Secrets could put a request into an unsigned record.
+                Some(requested) if target.is_signed() => {
+                    (release.env.instance.grant_for(&requested), requested, release.packages.patches())
+                }
+                recorded => (
+                    package.grant.clone(),
+                    recorded.unwrap_or_else(|| manifest.permissions.clone()),
+                    release.packages.patches(),
+                ),
+            }
+        }
+        Err(_) => {
+            let fetched = release.env.instance.bundles.fetch(&target.package.1).await;
+            let source =
+                fetched.map_err(|it| if is_unverified(&it) { Answer::Refused(it) } else { Answer::Failed(it) })?;
+            let (compiled, _) = release.env.services.library.open(&release.env.services.sandbox, source).await?;
+            let manifest = &compiled.package.manifest;
+            policy::admit(&release.gate, &manifest.name, history, None).await?;
+            (release.env.instance.grant(&compiled.package), manifest.permissions.clone(), Record::patches_of(history))
+        }
+    };
+    let mut previous = release.env.cluster.inventory_of(history).await.map_err(cluster_failure)?;
+    if intent.is_rollback_automatic(revision) {
+        // Nobody is there to approve a deletion, and the failed version must not keep running for that reason.
+        previous.iter_mut().for_each(|it| it.keep |= data_loss::holds_data(&it.target.gvk));
+    }
+    // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
+    let maintenance =
+        intent.desired.maintenance && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
+    let input = PlanInput {
+        application: &release.env.id,
+        package: &target.package.0,
+        action: ReleaseAction::Rollback,
+        rendered: target.rendered(),
+        definitions: Vec::new(),
+        previous: &previous,
+        maintenance,
+        skip_hooks: false,
+    };
+    let (package, version) = target.package.clone();
+    let proposal = Box::pin(propose(
+        &release.gate,
+        PlanOrigin { package, version, requested, grant, is_loaded: false },
+        input,
+        Vec::new(),
+    ))
+    .await?;
+    let restoring_rules =
+        revisions::restoring_rules(&Vec::from_iter(history.iter().map(Record::stored)), &proposal.plan, maintenance);
+    Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })
+}
+
+/// For a preview: the plan that restores a rollback that holds, in place of the rendered one.
+pub(crate) async fn restoration(
+    release: &Release,
+    intent: &Intent,
+    rendered: Planned,
+    revision: u32,
+) -> Result<Planned, Answer> {
+    let history = records::history(&release.env, intent).await?;
+    let PreparedRollback { proposal, restoring_rules, .. } =
+        Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
+    Ok(Planned { plan: Arc::clone(&proposal.plan), proposal, restoring_rules, ..rendered })
+}
+
+/// Makes the objects those of an earlier revision again. Nothing is rendered.
+async fn apply_rollback(
+    release: &Release,
+    intent: &Intent,
+    history: &[Record],
+    revision: u32,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
+    let PreparedRollback { proposal, target, last, patches, restoring_rules } =
+        Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+    let plan = &proposal.plan;
+    let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
+    let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;
+    let revision = NewRevision {
+        plan,
+        action: history::Action::Rollback,
+        package_version: &target.package.1,
+        settings: &target.settings,
+        notes: &target.notes,
+        owner: &release.env.services.owner,
+        now: Timestamp::now(),
+        rollback_of: Some(revision),
+        set_aside: revisions::set_aside(&last.stored(), &target.stored(), &intent.desired.version),
+        seed: last.seed.as_deref(),
+        // They are those of now, as the plan is that was set aside.
+        patches: &patches,
+        take_over: false,
+        kept_revisions: history::KEPT_REVISIONS,
+    };
+    let rules = intent.conflict_rules(
+        plan,
+        &restoring_rules,
+        last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
+    )?;
+    let mut identity = Record::identity_of(history);
+    if let Some(identity) = &mut identity {
+        identity.requested_permissions = Some(proposal.origin.requested.clone());
+    }
+    deploy(release, intent, &admitted, revision, identity, rules, token).await
+}
