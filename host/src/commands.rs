@@ -1,5 +1,6 @@
 //! One module for each command, and the dispatch to it.
 
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::process::runtime;
 use barbless_engine::report::{Exit, Report};
@@ -56,7 +57,9 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Inspect(args) => runtime()?.block_on(inspect::command(&args)),
         Command::Completions { shell } => completions::command(shell),
         Command::Crds => crds::command(),
-        Command::CompileComponent => Err(Report::new("InternalError", "the compiler is started before anything else")),
+        Command::CompileComponent => {
+            Err(Report::new(Code::InternalError.as_str(), "the compiler is started before anything else"))
+        }
     }
 }
 

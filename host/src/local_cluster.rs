@@ -4,6 +4,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use barbless_devcluster::{Config, DataTrouble, DevCluster, Error};
+use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup::client_by;
 
@@ -24,15 +25,18 @@ pub(crate) async fn start_with(data_dir: Option<&Path>, controllers: bool, rbac:
 fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
     let failed = |code| Report::of(code, error);
     let report = match error.data_trouble() {
-        Some(DataTrouble::InUse) => Report::new("DataDirInUse", "another process has the development cluster open")
-            .hint("stop the other barbless dev first, or use another --data-dir"),
-        Some(DataTrouble::Denied) => {
-            failed("DataDirUnusable").hint("make the folder writable by this user, or use another --data-dir")
+        Some(DataTrouble::InUse) => {
+            Report::new(Code::DataDirInUse.as_str(), "another process has the development cluster open")
+                .hint("stop the other barbless dev first, or use another --data-dir")
         }
-        Some(DataTrouble::Damaged) => failed("DevClusterFailed")
+        Some(DataTrouble::Denied) => failed(Code::DataDirUnusable.as_str())
+            .hint("make the folder writable by this user, or use another --data-dir"),
+        Some(DataTrouble::Damaged) => failed(Code::DevClusterFailed.as_str())
             .hint("the data in the folder may be corrupt: remove the folder, or use another --data-dir"),
-        Some(DataTrouble::Other) => failed("DataDirUnusable").hint("check that the disk has free space and is mounted"),
-        None => failed("DevClusterFailed"),
+        Some(DataTrouble::Other) => {
+            failed(Code::DataDirUnusable.as_str()).hint("check that the disk has free space and is mounted")
+        }
+        None => failed(Code::DevClusterFailed.as_str()),
     };
     match data_dir {
         Some(dir) => report.at(dir.display().to_string()),
@@ -54,10 +58,13 @@ fn may_replace(path: &Path) -> Result<(), Report> {
     };
     let has_content = path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
     if has_content && !kube::config::Kubeconfig::read_from(path).is_ok_and(is_ours) {
-        return Err(Report::new("KubeconfigNotWritten", "the file has other contents, which would be lost")
-            .at(path.display().to_string())
-            .hint("pass a new file to --kubeconfig")
-            .exit(Exit::Usage));
+        return Err(Report::new(
+            Code::KubeconfigNotWritten.as_str(),
+            "the file has other contents, which would be lost",
+        )
+        .at(path.display().to_string())
+        .hint("pass a new file to --kubeconfig")
+        .exit(Exit::Usage));
     }
     Ok(())
 }
@@ -66,10 +73,9 @@ fn may_replace(path: &Path) -> Result<(), Report> {
 fn write_private(path: &Path, text: &str) -> Result<(), Report> {
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
-    options
-        .open(path)
-        .and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes()))
-        .map_err(|error| Report::new("KubeconfigNotWritten", error.to_string()).at(path.display().to_string()))
+    options.open(path).and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes())).map_err(|error| {
+        Report::new(Code::KubeconfigNotWritten.as_str(), error.to_string()).at(path.display().to_string())
+    })
 }
 
 /// A client of the API in this process.

@@ -7,6 +7,7 @@ use barbless_domain::configuration::Trust;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
+use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{AutoGrant, Grants, Purpose};
 use barbless_engine::report::{self, Report};
 use barbless_engine::{bundle, files};
@@ -113,7 +114,7 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
         // An empty file says nothing, as one that is not there.
         let document = if document.is_null() || is_values_file(package, &document) { json!({}) } else { document };
         serde_json::from_value(document).map_err(|error| {
-            Report::new("BadDevFile", error.to_string())
+            Report::new(Code::BadDevFile.as_str(), error.to_string())
                 .at(path.display().to_string())
                 .hint("dev.yaml has platform, settings, objects, and change with settings and objects")
         })?
@@ -126,7 +127,7 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
             Value::Object(settings) => settings,
             Value::Null => Map::new(),
             _ => {
-                let report = Report::new("BadSettings", "settings must be an object");
+                let report = Report::new(Code::BadSettings.as_str(), "settings must be an object");
                 return Err(report.at(path.display().to_string()));
             }
         };
@@ -149,7 +150,7 @@ fn is_values_file(package: &Path, document: &Value) -> bool {
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     let source = bundle::platform::read_package(package)?;
     if source.manifest_file().is_none() && !source.is_chart() {
-        return Err(Report::new("ManifestMissing", "there is no package.yaml and no Chart.yaml")
+        return Err(Report::new(Code::ManifestMissing.as_str(), "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
             .hint("pass the folder of a package or of a Helm chart, or a chart archive (.tgz)"));
     }
@@ -167,7 +168,7 @@ pub(crate) fn refuse_module(manifest: &Manifest, why: &str) -> Result<(), Report
     if manifest.package_type == PackageType::Application {
         return Ok(());
     }
-    Err(Report::new("WrongPackageType", format!("{} is a module: {why}", manifest.name))
+    Err(Report::new(Code::WrongPackageType.as_str(), format!("{} is a module: {why}", manifest.name))
         .hint("run barbless dev on the folder that holds modules/; render and test take a single module"))
 }
 
@@ -183,7 +184,7 @@ pub(crate) fn identity_of(
         }
         PackageType::Module => ApplicationId::module(namespace.unwrap_or(MODULES_NAMESPACE), &manifest.name),
     };
-    id.map_err(|error| Report::new("BadName", error.to_string()))
+    id.map_err(|error| Report::new(Code::BadName.as_str(), error.to_string()))
 }
 
 /// The name of a package as the name of an application: it may be too long for one.
@@ -203,8 +204,9 @@ pub(crate) fn default_name_at(path: &Path, package: &str) -> String {
 /// # Errors
 /// `BadName`, which is wrong usage.
 pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
-    ApplicationId::new(namespace, name)
-        .map_err(|error| Report::new("BadName", error.to_string()).hint("use another --name or --namespace"))
+    ApplicationId::new(namespace, name).map_err(|error| {
+        Report::new(Code::BadName.as_str(), error.to_string()).hint("use another --name or --namespace")
+    })
 }
 
 pub(crate) async fn prepare_cluster(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<(), Report> {
@@ -230,7 +232,7 @@ pub(crate) fn grants(path: Option<&Path>) -> Result<Grants, Report> {
     let trust = Document::parse(&path.display().to_string(), &files::read_text(path)?).and_then(|it| Trust::parse(&it));
     trust.map(Grants::Configured).map_err(|problems| {
         let Report { message, hint, .. } = report::failure_of(&problems).into();
-        Report { hint, ..Report::new("BadGrants", message) }
+        Report { hint, ..Report::new(Code::BadGrants.as_str(), message) }
     })
 }
 

@@ -9,6 +9,7 @@ use barbless_domain::deckhouse::assumptions;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::module::folder::GLOBAL_HOOKS;
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_domain::values::{self, Patches};
 use barbless_engine::bundle::platform::{around, read_package};
@@ -105,7 +106,7 @@ pub(crate) fn parse(file: &Path, section: &Value) -> Result<Platform, Report> {
             // The positions are those of the JSON text above.
             (problem.line, problem.column) = (None, None);
         }
-        Report::new("BadPlatform", failure_of(&problems).message)
+        Report::new(Code::BadPlatform.as_str(), failure_of(&problems).message)
             .hint(r#"a platform looks like {version: "1.77", modules: {cert-manager: "1.0"}, values: {}}; quote the versions"#)
     })
 }

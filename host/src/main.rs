@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use barbless_domain::reason::Code;
 use clap::Parser as _;
 
 fn main() -> ExitCode {
@@ -12,7 +13,7 @@ fn main() -> ExitCode {
     }
     match barbless::app::run(cli) {
         Ok(exit) => exit.into(),
-        Err(report) if report.code == "OutputClosed" && report.message.is_empty() => report.exit.into(),
+        Err(report) if report.code == Code::OutputClosed && report.message.is_empty() => report.exit.into(),
         Err(report) => {
             // Standard error may be gone; there is nobody left to tell then.
             let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{report}\n"));

@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 
+use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 
 use crate::cli::Output;
@@ -18,7 +19,8 @@ pub(crate) const RESET: &str = "\u{1b}[0m";
 /// # Errors
 /// If it cannot be written as YAML.
 pub(crate) fn yaml(document: &impl serde::Serialize) -> Result<String, Report> {
-    serde_saphyr::to_string(document).map_err(|error| Report::new("InternalError", format!("writing YAML: {error}")))
+    serde_saphyr::to_string(document)
+        .map_err(|error| Report::new(Code::InternalError.as_str(), format!("writing YAML: {error}")))
 }
 
 /// Writes data to standard output.
@@ -32,7 +34,7 @@ pub(crate) fn print(text: &str) -> Result<(), Report> {
         // A reader such as `head` has had enough. Without a message, nothing is printed.
         let is_closed = error.kind() == std::io::ErrorKind::BrokenPipe;
         Report::new(
-            "OutputClosed",
+            Code::OutputClosed.as_str(),
             if is_closed { String::new() } else { format!("writing to standard output: {error}") },
         )
     })
@@ -65,7 +67,8 @@ pub(crate) fn document(
         Output::Table => table(),
         Output::Yaml => yaml(document)?,
         Output::Json => {
-            serde_json::to_string_pretty(document).map_err(|error| Report::of("InternalError", &error))? + "\n"
+            serde_json::to_string_pretty(document).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?
+                + "\n"
         }
     })
 }

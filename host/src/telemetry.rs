@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 
+use barbless_domain::reason::Code;
 use barbless_engine::redaction::logs::Redacted;
 use barbless_engine::report::Report;
 use barbless_engine::spans::SPANS;
@@ -69,7 +70,7 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     let filter = cli.log_level.as_deref().unwrap_or(if is_operator { OPERATOR_FILTER } else { COMMAND_FILTER });
     let quiet = if filter.contains("kube") { "" } else { QUIET_KUBE };
     let filter = EnvFilter::try_new(format!("{quiet}{},{SPANS}=off", with_moved_targets(filter))).map_err(|error| {
-        Report::new("BadFlag", format!("--log-level {filter:?}: {error}"))
+        Report::new(Code::BadFlag.as_str(), format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
     })?;
     let lines = fmt::layer().with_writer(std::io::stderr);

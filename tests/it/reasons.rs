@@ -57,7 +57,7 @@ const COMPOSED: [[&str; 3]; 4] = [
     ["ModuleNotFound", "{kind}NotFound", "Module"],
 ];
 
-/// The string literals that a line produces. Those that it only compares with, and names for `Debug`, are left out.
+/// The string literals and typed codes that a line produces. Those that it only compares with, and names for `Debug`, are left out.
 fn produced(line: &str) -> Vec<&str> {
     if line.trim_start().starts_with("//") {
         return Vec::new();
@@ -68,7 +68,13 @@ fn produced(line: &str) -> Vec<&str> {
         let is_pattern = before == "|" || after.starts_with("=>") || after == "|" || after.starts_with("| ");
         !is_pattern && !["==", "!=", "debug_struct(", "debug_tuple("].iter().any(|it| before.ends_with(it))
     };
-    pieces.windows(3).filter(|it| is_produced(it[0], it[2])).map(|it| it[1]).collect()
+    let typed = line.match_indices("Code::").filter_map(|(at, prefix)| {
+        let (before, rest) = (&line[..at], &line[at + prefix.len()..]);
+        let (name, after) = rest.split_at(rest.find(|it: char| !it.is_ascii_alphanumeric())?);
+        let is_code = !before.ends_with(|it: char| it.is_ascii_alphanumeric()) && is_pascal_case(name);
+        (is_code && after.starts_with('.')).then_some(name)
+    });
+    pieces.windows(3).filter(|it| is_produced(it[0], it[2])).map(|it| it[1]).chain(typed).collect()
 }
 
 /// The literals that the host and the SDK produce outside of tests, each with the places that have it.
@@ -141,6 +147,7 @@ fn the_scan_tells_emitted_codes_from_compared_ones() {
     let words = |line| produced(line).into_iter().filter(|it| is_pascal_case(it)).collect::<Vec<_>>();
     assert_eq!(words(r#"Failure::new("New", "a \"Quoted\" word").or_else(|| "Other")"#), ["New", "Other"]);
     assert_eq!(words(r#""One" | "Two" => it == "Three" || it != "Four" || is("Five"),"#), ["Five"]);
+    assert_eq!(words("it == Code::Compared || Code::Emitted.failure(StatusCode::Other.as_str())"), ["Emitted"]);
     assert!(words(r#"    // "Comment""#).is_empty());
 }
 

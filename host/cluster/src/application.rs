@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_domain::event::{Desired, Failure, Recorded, RefusedRequest};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::reason::Code;
 use barbless_domain::request::Requests;
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::run::RunRecord;
@@ -99,8 +100,8 @@ impl MalformedApplication {
     /// What is wrong, and what can be done.
     #[must_use]
     pub fn failure(&self) -> Failure {
-        let hint = match self.reason {
-            "BadName" => format!(
+        let hint = match Code::parse(self.reason) {
+            Some(Code::BadName) => format!(
                 "recreate it with another name: up to {} lower-case letters, digits and '-'",
                 ApplicationId::NAME_MAX
             ),
@@ -188,16 +189,16 @@ pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplicat
         why,
     };
     let id = ApplicationId::new(&text("namespace"), &text("name"));
-    let id = id.map_err(|error| bad("BadName", error.to_string()))?;
-    let application: Application =
-        serde_json::from_value(object.clone()).map_err(|error| bad("BadApplication", error.to_string()))?;
+    let id = id.map_err(|error| bad(Code::BadName.as_str(), error.to_string()))?;
+    let application: Application = serde_json::from_value(object.clone())
+        .map_err(|error| bad(Code::BadApplication.as_str(), error.to_string()))?;
     let mut desired = desired(&application);
     for (field, hint) in [
         ("settingsVersion", "settings are not converted: write them for the schema of spec.packageVersion"),
         ("releaseChannel", "to follow a channel, set spec.update.channel"),
     ] {
         if !object["spec"][field].is_null() {
-            let failure = Failure::new("FieldHasNoEffect", "has no effect").hint(hint);
+            let failure = Code::FieldHasNoEffect.failure("has no effect").hint(hint);
             desired.refused.push(RefusedRequest { place: format!("spec.{field}"), failure });
         }
     }
@@ -229,7 +230,8 @@ fn desired(application: &Application) -> Desired {
     if let Some(update) = &spec.update {
         let policy = UpdateSpec::of(&json!({"update": update}));
         let no_source = (!policy.has_policy() && update.mode != UpdateMode::Manual).then(|| {
-            Failure::new("UpdatesAreManual", "it names no versions to follow, so none is installed automatically")
+            Code::UpdatesAreManual
+                .failure("it names no versions to follow, so none is installed automatically")
                 .hint("set spec.update.versions or spec.update.channel")
         });
         let failure = policy.problem().cloned().or(no_source);
@@ -248,7 +250,7 @@ pub(crate) fn recorded(status: &ApplicationStatus) -> Recorded {
         generation: status.observed_generation.unwrap_or_default(),
         version: status.current_version.as_ref().map(|current| current.version.clone()),
         installed: holds("Installed"),
-        updated: holds("UpdateInstalled"),
+        updated: holds(Code::UpdateInstalled.as_str()),
         suspension_step: status.suspension_step.as_deref().and_then(|step| serde_json::from_value(step.into()).ok()),
     }
 }
@@ -478,7 +480,7 @@ impl Cluster {
                 action: "get",
                 object: reference(id).to_string(),
                 code: 404,
-                reason: "NotFound".to_owned(),
+                reason: Code::NotFound.as_str().to_owned(),
                 message: "there is no such Application".to_owned(),
                 causes: Vec::new(),
                 in_doubt: false,

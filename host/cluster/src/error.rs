@@ -4,6 +4,7 @@ use std::fmt;
 
 pub(crate) use barbless_domain::error::chain;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 
 /// A request that failed.
 #[derive(Debug, thiserror::Error)]
@@ -138,12 +139,12 @@ impl Error {
     #[must_use]
     pub fn reason(&self) -> &str {
         match self {
-            Self::KindNotServed { .. } => "KindNotServed",
-            Self::Api(error) if error.reason.is_empty() => "ApiError",
+            Self::KindNotServed { .. } => Code::KindNotServed.as_str(),
+            Self::Api(error) if error.reason.is_empty() => Code::ApiError.as_str(),
             Self::Api(error) => &error.reason,
-            Self::Unreachable { .. } => "ApiUnreachable",
-            Self::TimedOut { .. } => "ApiTimedOut",
-            Self::BadRequest { .. } => "BadRequest",
+            Self::Unreachable { .. } => Code::ApiUnreachable.as_str(),
+            Self::TimedOut { .. } => Code::ApiTimedOut.as_str(),
+            Self::BadRequest { .. } => Code::BadRequest.as_str(),
             Self::Malformed { .. } => "Malformed",
             Self::Contended { .. } => "Conflict",
         }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use barbless_domain::reason::Code;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use kube::client::Body;
 use serde_json::json;
@@ -105,7 +106,7 @@ async fn through(client: &kube::Client, fence: &Fence, request: Request<Body>) -
         () = fence.closed(), if writes => {
             let status = json!({
                 "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 403,
-                "reason": "NotLeader", "message": "this process does not hold the Lease",
+                "reason": Code::NotLeader.as_str(), "message": "this process does not hold the Lease",
             });
             Ok(Response::builder().status(StatusCode::FORBIDDEN).body(Body::from(serde_json::to_vec(&status)?))?)
         }

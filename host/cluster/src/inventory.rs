@@ -6,6 +6,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{INSTANCE_LABEL, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
+use barbless_domain::reason::Code;
 use barbless_domain::release::{InventoryItem, ReleaseStatus};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
@@ -64,7 +65,7 @@ impl PurgeReport {
             .map(|entry| entry.text.as_str())
             .collect();
         (!errors.is_empty()).then(|| Failure {
-            reason: "OrphansNotPurged".to_owned(),
+            reason: Code::OrphansNotPurged.as_str().to_owned(),
             message: errors.join("; "),
             hint: None,
             retry_after_ms: None,

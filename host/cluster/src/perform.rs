@@ -13,6 +13,7 @@ use barbless_domain::grant::{self, Denial, INSTANCE_LABEL, Scope, policy};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::limits::OWNERS_PER_OBJECT;
 use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
+use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 
@@ -203,7 +204,7 @@ fn settle(application: &ApplicationId, operation: &mut Operation, scope: Scope) 
     }
     if target.namespace != expected && (scope == Scope::Cluster || !application.may_enter(&target.namespace)) {
         let message = format!("the hooks of this application may only name namespace {expected:?}");
-        return Err(Refusal::bad("ForeignNamespace", message));
+        return Err(Refusal::bad(Code::ForeignNamespace.as_str(), message));
     }
     match &mut operation.action {
         Action::Create { object }
@@ -217,10 +218,13 @@ fn settle(application: &ApplicationId, operation: &mut Operation, scope: Scope) 
 /// The object must be the one that the operation names.
 fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresource>) -> Result<(), Refusal> {
     let bad = |what: &str, is: &str, expected: &str| {
-        Refusal::bad("BadOperation", format_args!("{what} is {is:?} in the object and {expected:?} in the operation"))
+        Refusal::bad(
+            Code::BadOperation.as_str(),
+            format_args!("{what} is {is:?} in the object and {expected:?} in the operation"),
+        )
     };
     let Some(map) = object.as_object_mut() else {
-        return Err(Refusal::bad("BadOperation", "the object is not a map"));
+        return Err(Refusal::bad(Code::BadOperation.as_str(), "the object is not a map"));
     };
     let api_version = target.gvk.api_version();
     let (api_version, kind) = match part {
@@ -239,7 +243,7 @@ fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresourc
     }
     let metadata = map.entry("metadata").or_insert_with(|| Value::Object(Map::new()));
     let Some(metadata) = metadata.as_object_mut() else {
-        return Err(Refusal::bad("BadOperation", "metadata is not a map"));
+        return Err(Refusal::bad(Code::BadOperation.as_str(), "metadata is not a map"));
     };
     for (field, expected) in [("name", target.name.as_str()), ("namespace", target.namespace.as_str())] {
         match metadata.get(field).and_then(Value::as_str) {
@@ -286,7 +290,7 @@ impl Work<'_> {
             && !self.resource.subresources.iter().any(|served| served == subresource.as_str())
         {
             let message = format!("{} has no subresource {:?}", self.operation.target.gvk, subresource.as_str());
-            return Err(Refusal::bad("SubresourceNotServed", message));
+            return Err(Refusal::bad(Code::SubresourceNotServed.as_str(), message));
         }
         let mut pause = CONFLICT_PAUSE;
         let mut in_doubt = false;
@@ -489,7 +493,7 @@ impl Work<'_> {
         if self.operation.ignore_missing_object {
             Ok(Performed::of(OperationResult::Unchanged))
         } else {
-            Err(Refusal::bad("NotFound", "there is no such object"))
+            Err(Refusal::bad(Code::NotFound.as_str(), "there is no such object"))
         }
     }
 
@@ -500,10 +504,13 @@ impl Work<'_> {
         let owners = match object.pointer(POINTER) {
             None | Some(Value::Null) => return Ok(()),
             Some(Value::Array(owners)) => owners,
-            Some(_) => return Err(Refusal::bad("BadOperation", "metadata.ownerReferences is not a list")),
+            Some(_) => return Err(Refusal::bad(Code::BadOperation.as_str(), "metadata.ownerReferences is not a list")),
         };
         if owners.len() > OWNERS_PER_OBJECT {
-            return Err(Refusal::bad("BadOperation", format_args!("more than {OWNERS_PER_OBJECT} owner references")));
+            return Err(Refusal::bad(
+                Code::BadOperation.as_str(),
+                format_args!("more than {OWNERS_PER_OBJECT} owner references"),
+            ));
         }
         let old = live.and_then(|live| live.pointer(POINTER)).and_then(Value::as_array);
         for owner in owners {
@@ -516,8 +523,9 @@ impl Work<'_> {
 
     async fn check_owner(&self, owner: &Value) -> Result<(), Refusal> {
         let text = |field: &str| owner.get(field).and_then(Value::as_str).unwrap_or_default();
-        let bad =
-            |why: String| Refusal::bad("BadOwner", format_args!("owner {} {:?}: {why}", text("kind"), text("name")));
+        let bad = |why: String| {
+            Refusal::bad(Code::BadOwner.as_str(), format_args!("owner {} {:?}: {why}", text("kind"), text("name")))
+        };
         let gvk = Gvk::parse(text("apiVersion"), text("kind")).map_err(|error| bad(error.to_string()))?;
         let resource = self.cluster.resolve(&gvk).await.map_err(|error| match error {
             Error::KindNotServed { .. } => bad("its kind is not served".to_owned()),

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 use barbless_domain::release::{
@@ -233,7 +234,7 @@ impl Look<'_> {
                 && let Err(error) = check_definition(&live, object)
             {
                 let message = format!("{target} is not upgraded: {error}");
-                seen.outlook = PlannedChange::Refused { reason: "UnsafeDefinition".to_owned(), message };
+                seen.outlook = PlannedChange::Refused { reason: Code::UnsafeDefinition.as_str().to_owned(), message };
                 return Ok(seen);
             }
             seen.before = Some(live);
@@ -354,7 +355,10 @@ impl Look<'_> {
                 let may = seen.role == Role::Object && (asked || is_job(target));
                 match may && !directives.resource_policies.contains(&ResourcePolicy::SkipRecreate) {
                     true => PlannedChange::Recreated("it cannot be changed in this way".to_owned()),
-                    false => PlannedChange::Refused { reason: "ImmutableField".to_owned(), message: error.chain() },
+                    false => PlannedChange::Refused {
+                        reason: Code::ImmutableField.as_str().to_owned(),
+                        message: error.chain(),
+                    },
                 }
             }
             // A dry run does not make the namespace that an earlier step makes.
@@ -465,7 +469,7 @@ fn refused(error: &Error) -> PlannedChange {
 
 fn not_ours(target: &ObjectRef, owner: &str) -> PlannedChange {
     PlannedChange::Refused {
-        reason: "ObjectNotOwned".to_owned(),
+        reason: Code::ObjectNotOwned.as_str().to_owned(),
         message: format!("{target} already exists and is not managed by this release: {owner}"),
     }
 }

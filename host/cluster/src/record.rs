@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision};
 use barbless_domain::release::revisions::StoredRevision;
 use barbless_domain::release::{
@@ -417,10 +418,10 @@ impl RecordError {
         match self {
             Self::Request(error) => error.reason(),
             Self::Refused { refusal, .. } => refusal.reason(),
-            Self::BelongsToHelm { .. } => "ReleaseOfHelm",
-            Self::TakenOver { .. } => "ReleaseTakenOver",
-            Self::Occupied { .. } => "ReleaseNameOccupied",
-            Self::TooLarge { .. } => "ReleaseTooLarge",
+            Self::BelongsToHelm { .. } => Code::ReleaseOfHelm.as_str(),
+            Self::TakenOver { .. } => Code::ReleaseTakenOver.as_str(),
+            Self::Occupied { .. } => Code::ReleaseNameOccupied.as_str(),
+            Self::TooLarge { .. } => Code::ReleaseTooLarge.as_str(),
         }
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{HookEvent, Outcome, Plan, Readiness, StepId, UnsafeDefinition};
@@ -316,15 +317,15 @@ impl ReleaseError {
     #[must_use]
     pub fn reason(&self) -> &str {
         match self {
-            Self::NotOurs { .. } => "ObjectNotOwned",
-            Self::FieldConflict { .. } => "FieldConflict",
-            Self::Immutable { .. } => "ImmutableField",
-            Self::UnsafeDefinition { .. } => "UnsafeDefinition",
+            Self::NotOurs { .. } => Code::ObjectNotOwned.as_str(),
+            Self::FieldConflict { .. } => Code::FieldConflict.as_str(),
+            Self::Immutable { .. } => Code::ImmutableField.as_str(),
+            Self::UnsafeDefinition { .. } => Code::UnsafeDefinition.as_str(),
             Self::Request(error) => error.reason(),
-            Self::ObjectFailed { .. } => "ObjectFailed",
-            Self::HookFailed { .. } => "HelmHookFailed",
-            Self::TimedOut { .. } => "ApplyTimedOut",
-            Self::Remaining { .. } => "UninstallTimedOut",
+            Self::ObjectFailed { .. } => Code::ObjectFailed.as_str(),
+            Self::HookFailed { .. } => Code::HelmHookFailed.as_str(),
+            Self::TimedOut { .. } => Code::ApplyTimedOut.as_str(),
+            Self::Remaining { .. } => Code::UninstallTimedOut.as_str(),
             Self::Cancelled => "Cancelled",
         }
     }

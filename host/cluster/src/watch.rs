@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use barbless_domain::hook::{FieldRequirement, LabelOperator, LabelSelector};
 use barbless_domain::identity::Gvk;
+use barbless_domain::reason::Code;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use kube::api::{Api, DynamicObject};
@@ -164,7 +165,7 @@ async fn step(cluster: &Cluster, spec: &WatchSpec, state: State) -> (State, Opti
                     if spec.namespace.is_some() && resource.scope == barbless_domain::grant::Scope::Cluster =>
                 {
                     let event = Observation::Failed {
-                        reason: "ScopeMismatch".to_owned(),
+                        reason: Code::ScopeMismatch.as_str().to_owned(),
                         message: format!("{} is cluster-scoped, but a namespace was specified", spec.gvk),
                     };
                     (State::Resolving { pause: UNSERVED_PAUSE_MAX }, Some(event))
@@ -319,11 +320,11 @@ fn watch_failed(error: &watcher::Error) -> Observation {
     };
     match status {
         Some(status) => Observation::Failed {
-            reason: if status.reason.is_empty() { "ApiError".to_owned() } else { status.reason.clone() },
+            reason: if status.reason.is_empty() { Code::ApiError.as_str().to_owned() } else { status.reason.clone() },
             message: status.message.clone(),
         },
         None => {
-            let reason = Unanswered::behind(error).map_or("ApiUnreachable", |_| Unanswered::REASON);
+            let reason = Unanswered::behind(error).map_or(Code::ApiUnreachable.as_str(), |_| Unanswered::REASON);
             Observation::Failed { reason: reason.to_owned(), message: chain(error) }
         }
     }

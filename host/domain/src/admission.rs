@@ -12,6 +12,7 @@ use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
+use crate::reason::Code;
 use crate::request::{FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
 use crate::values::{SETTINGS, effective_settings, merge};
@@ -134,12 +135,13 @@ impl Review {
         {
             decision.refuse(
                 "metadata.name",
-                Failure::new("BadName", bad.to_string())
+                Code::BadName
+                    .failure(bad.to_string())
                     .hint("the name is used in the names of the application's objects"),
             );
         }
         if facts.removing {
-            let failure = Failure::new("RemovalInProgress", "an Application of this name is still being removed");
+            let failure = Code::RemovalInProgress.failure("an Application of this name is still being removed");
             decision
                 .refuse("metadata.name", failure.hint("wait until it is gone; `barbless why` says what it waits for"));
         }
@@ -152,10 +154,10 @@ impl Review {
                 Err(failure) => decision.refuse("spec.packageName", failure),
             },
             Err(failure) => {
-                let field = match failure.reason.as_str() {
-                    "RepositoryNotFound" => "spec.packageRepositoryName",
-                    "PackageNotFound" => "spec.packageName",
-                    "BadName" => "spec",
+                let field = match Code::parse(&failure.reason) {
+                    Some(Code::RepositoryNotFound) => "spec.packageRepositoryName",
+                    Some(Code::PackageNotFound) => "spec.packageName",
+                    Some(Code::BadName) => "spec",
                     _ => "spec.packageVersion",
                 };
                 decision.refuse(field, failure.clone());
@@ -185,7 +187,7 @@ impl Review {
     fn check_partial_settings(&self, package: &Package, decision: &mut Decision) {
         let inline = settings_of(&self.new);
         let mut problems = effective_settings(package, &inline, None).err().unwrap_or_default();
-        problems.retain(|it| matches!(it.reason.as_str(), "UnknownKey" | "SettingsWithoutSchema"));
+        problems.retain(|it| it.reason == Code::UnknownKey || it.reason == Code::SettingsWithoutSchema);
         if let (Some(schema), Some((previous, _))) = (&package.settings_schema, self.previous(package)) {
             let mut settings = previous.clone();
             merge(&mut settings, &inline);
@@ -232,10 +234,12 @@ pub fn offered(id: &VersionId, has_package: bool, version: Option<&Published>) -
     let (reason, message) = match version {
         Some(Published { draft: None, .. }) => return Ok(()),
         Some(Published { draft: Some(why), meta, .. }) => {
-            ("VersionIsDraft", format!("ApplicationPackageVersion '{}' is a draft: {why}", meta.name))
+            (Code::VersionIsDraft.as_str(), format!("ApplicationPackageVersion '{}' is a draft: {why}", meta.name))
         }
-        None if has_package => ("VersionNotFound", format!("there is no ApplicationPackageVersion for {id}")),
-        None => ("PackageNotFound", format!("there is no ApplicationPackage '{}'", id.package())),
+        None if has_package => {
+            (Code::VersionNotFound.as_str(), format!("there is no ApplicationPackageVersion for {id}"))
+        }
+        None => (Code::PackageNotFound.as_str(), format!("there is no ApplicationPackage '{}'", id.package())),
     };
     let scan = format!("kubectl annotate --overwrite packagerepository {} {SCAN_ANNOTATION}=$RANDOM", id.repository());
     Err(Failure::new(reason, message).hint(format!("`kubectl get apv` lists versions; `{scan}` scans for new ones")))
@@ -248,7 +252,7 @@ fn check_requirements(package: &Package, facts: &Facts, decision: &mut Decision)
     }
     if let Some(cycle) = cycle(name, requirements, facts) {
         let failure =
-            Failure::new("DependencyCycle", format!("packages would require each other: {}", cycle.join(" -> ")));
+            Code::DependencyCycle.failure(format!("packages would require each other: {}", cycle.join(" -> ")));
         decision.refuse("spec.packageVersion", failure.hint("once one is suspended, none could be installed again"));
     }
 }

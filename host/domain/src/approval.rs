@@ -11,6 +11,7 @@ use sha2::{Digest as _, Sha256};
 use crate::event::{Answer, Failure};
 use crate::grant::Permission;
 use crate::identity::{ApplicationId, ObjectRef};
+use crate::reason::Code;
 
 #[cfg(test)]
 mod tests;
@@ -18,9 +19,9 @@ mod tests;
 /// Annotation with the ID of the approved deletion.
 pub const APPROVE_DELETION: &str = "packages.deckhouse.io/approve-deletion";
 /// Reason of an operation that waits for approval.
-pub const APPROVAL_REQUIRED: &str = "ApprovalRequired";
+pub const APPROVAL_REQUIRED: &str = Code::ApprovalRequired.as_str();
 /// Reason of a removal that waits because it is not known what it would delete.
-pub const DELETION_CHECK_FAILED: &str = "DeletionCheckFailed";
+pub const DELETION_CHECK_FAILED: &str = Code::DeletionCheckFailed.as_str();
 
 const MESSAGE_PREFIX: &str = "deletion ";
 /// Room for object names in a message, which has to fit into a condition.

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::event::Failure;
 use crate::identity::dns_label;
+use crate::reason::Code;
 
 pub mod metadata;
 pub mod repository;
@@ -50,10 +51,10 @@ impl VersionId {
     pub fn new(repository: Option<&str>, package: &str, version: &str) -> Result<Self, Failure> {
         let repository = repository.filter(|name| !name.is_empty()).unwrap_or(LOCAL);
         let names = repository.split('.').try_for_each(|part| dns_label("repository name", part));
-        names.and(dns_label("package name", package)).map_err(|bad| Failure::new("BadName", bad.to_string()))?;
+        names.and(dns_label("package name", package)).map_err(|bad| Code::BadName.failure(bad.to_string()))?;
         let parsed = Version::parse(version.strip_prefix('v').unwrap_or(version)).ok().filter(|_| version.len() <= 100);
         let version = parsed.ok_or_else(|| {
-            Failure::new("BadVersion", format!("{version:?} is not a semantic version")).hint("for example v1.2.3")
+            Code::BadVersion.failure(format!("{version:?} is not a semantic version")).hint("for example v1.2.3")
         })?;
         Ok(Self { repository: repository.to_owned(), package: package.to_owned(), version })
     }

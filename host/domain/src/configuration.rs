@@ -16,6 +16,7 @@ use crate::module::origin::{Entry, Origin};
 use crate::package::Problem;
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader, nearest};
+use crate::reason::Code;
 use crate::requirement::{AbsentModules, Platform};
 
 #[cfg(test)]
@@ -411,7 +412,8 @@ impl Reading<'_> {
         match quoted.split_first().filter(|_| error.starts_with("unknown field")) {
             Some((key, known)) => {
                 let pointer = pointer_of_key(value, pointer, key).unwrap_or_else(|| pointer.to_owned());
-                let problem = self.document.problem("BadConfiguration", &pointer, format!("unknown field `{key}`"));
+                let problem =
+                    self.document.problem(Code::BadConfiguration.as_str(), &pointer, format!("unknown field `{key}`"));
                 self.problems.push(problem.hint(match nearest(key, known) {
                     Some(similar) => format!("did you mean `{similar}`?"),
                     None => format!("the fields are {}", known.join(", ")),
@@ -466,14 +468,14 @@ impl Reading<'_> {
             // Helm writes a million as `1e+06`.
             let text = value.as_f64().map(|it| it.to_string()).or_else(|| value.as_str().map(str::to_owned));
             let limit = LimitOverrides::parse(key, &text.unwrap_or_default());
-            let problem = |why| self.document.problem("BadConfiguration", &join(pointer, key), why);
+            let problem = |why| self.document.problem(Code::BadConfiguration.as_str(), &join(pointer, key), why);
             limit.map_err(|why| self.problems.push(problem(why).hint("see docs/reference/limits.md"))).ok()
         });
         LimitOverrides::merged(&limits.collect::<Vec<_>>())
     }
 
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
-        let problem = self.document.problem("BadConfiguration", pointer, why.to_string());
+        let problem = self.document.problem(Code::BadConfiguration.as_str(), pointer, why.to_string());
         if !self.is_operator_file {
             return self.problems.push(problem.hint("see docs/operating/grants.md"));
         }

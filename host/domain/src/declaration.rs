@@ -19,6 +19,7 @@ use crate::limits::{BINDINGS_PER_HOOK, BINDINGS_PER_PACKAGE, HOOKS_PER_PACKAGE, 
 use crate::package::Problem;
 use crate::package::document::{Document, segments};
 use crate::package::reader::PROBLEMS_MAX;
+use crate::reason::Code;
 use crate::schedule::Schedule;
 
 /// Characters of names of hooks, bindings, queues and groups, as of names in Kubernetes.
@@ -98,17 +99,17 @@ impl Hooks {
         let count: usize = components.iter().map(|component| component.hooks.len()).sum();
         if count > HOOKS_PER_PACKAGE {
             let message = format!("{count} hooks exceed the limit of {HOOKS_PER_PACKAGE}");
-            return Err(vec![Problem::new("TooManyHooks", "hooks", "", message)]);
+            return Err(vec![Problem::new(Code::TooManyHooks.as_str(), "hooks", "", message)]);
         }
         let hooks_of = components.iter().flat_map(|component| &component.hooks);
         let bindings: usize = hooks_of.map(|hook| hook.bindings.len()).sum();
         if bindings > BINDINGS_PER_PACKAGE {
             let message = format!("{bindings} bindings exceed the limit of {BINDINGS_PER_PACKAGE}");
-            return Err(vec![Problem::new("TooManyBindings", "hooks", "", message)]);
+            return Err(vec![Problem::new(Code::TooManyBindings.as_str(), "hooks", "", message)]);
         }
         for ComponentDeclarations { component, hooks: declared, exports_filter } in components {
             if declared.is_empty() {
-                let problem = Problem::new("NoHooks", &component, "", "declares no hook");
+                let problem = Problem::new(Code::NoHooks.as_str(), &component, "", "declares no hook");
                 problems.push(problem.hint("remove the component, or give it a hook"));
             }
             for declaration in declared {
@@ -128,7 +129,12 @@ impl Hooks {
                         };
                         let name = shown(&declaration.name);
                         let message = format!("the name '{name}' is taken by another hook of {place}");
-                        checker.report("DuplicateHook", "", message, Some("names are unique in the package"));
+                        checker.report(
+                            Code::DuplicateHook.as_str(),
+                            "",
+                            message,
+                            Some("names are unique in the package"),
+                        );
                     }
                     checker.hook(&declaration)
                 };
@@ -154,7 +160,9 @@ impl Hooks {
         let misplaced = bindings.filter_map(|(hook, binding)| {
             if owner.is_global() && hook.declaration.policy(binding).1 == FailurePolicy::NotReady {
                 let message = format!("hook '{}': readiness never runs: global hooks have no release", hook.name());
-                return Some(Problem::new("WrongStage", &hook.component, "", message).hint("move it to a module"));
+                return Some(
+                    Problem::new(Code::WrongStage.as_str(), &hook.component, "", message).hint("move it to a module"),
+                );
             }
             let Binding::Lifecycle { stage, .. } = binding else { return None };
             let (why, hint) = match (stage, owner.is_global()) {
@@ -165,7 +173,7 @@ impl Hooks {
                 (_, true) => ("never runs: global hooks have no release", "use beforeAll or afterAll"),
             };
             let message = format!("hook '{}': {} {why}", hook.name(), stage.as_str());
-            Some(Problem::new("WrongStage", &hook.component, "", message).hint(hint))
+            Some(Problem::new(Code::WrongStage.as_str(), &hook.component, "", message).hint(hint))
         });
         let problems: Vec<Problem> = misplaced.take(PROBLEMS_MAX).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems) }
@@ -311,7 +319,7 @@ impl Checker<'_> {
         } else {
             return;
         };
-        self.report("BadName", path, format!("the name '{}' of the {what} {why}", shown(name)), None);
+        self.report(Code::BadName.as_str(), path, format!("the name '{}' of the {what} {why}", shown(name)), None);
     }
 
     fn hook(&mut self, declaration: &HookDeclaration) -> Vec<(String, Schedule)> {
@@ -323,11 +331,11 @@ impl Checker<'_> {
         }
         if bindings.is_empty() {
             let hint = Some("bind it to a stage, a schedule or objects");
-            self.report("NoBindings", "bindings", "it would never run: it has no binding", hint);
+            self.report(Code::NoBindings.as_str(), "bindings", "it would never run: it has no binding", hint);
         }
         if bindings.len() > BINDINGS_PER_HOOK {
             let message = format!("{} bindings exceed the limit of {BINDINGS_PER_HOOK}", bindings.len());
-            self.report("TooManyBindings", "bindings", message, None);
+            self.report(Code::TooManyBindings.as_str(), "bindings", message, None);
             return Vec::new();
         }
         let snapshots: Vec<&str> = declaration.kubernetes().map(|binding| binding.name.as_str()).collect();
@@ -350,7 +358,7 @@ impl Checker<'_> {
             };
             if !seen.insert(key) {
                 let message = format!("the {} '{}' is declared twice", key.0, shown(key.1));
-                self.report("DuplicateBinding", &path, message, None);
+                self.report(Code::DuplicateBinding.as_str(), &path, message, None);
             }
             match binding {
                 Binding::Lifecycle { .. } | Binding::Queued(_) => {}
@@ -378,14 +386,14 @@ impl Checker<'_> {
             (Binding::Schedule(_) | Binding::Kubernetes(_), _) => return,
             _ => "only schedule and kubernetes bindings have a queue",
         };
-        self.report("BadValue", path, why, None);
+        self.report(Code::BadValue.as_str(), path, why, None);
     }
 
     fn queue(&mut self, path: &str, queue: &str) {
         self.name("queue", path, queue);
         if queue.ends_with("/sync") {
             let hint = Some("the suffix is reserved for the Synchronization runs of each queue");
-            self.report("BadName", path, "the name of a queue cannot end with '/sync'", hint);
+            self.report(Code::BadName.as_str(), path, "the name of a queue cannot end with '/sync'", hint);
         }
     }
 
@@ -393,7 +401,7 @@ impl Checker<'_> {
         match Schedule::parse(crontab) {
             Ok(schedule) => Some(schedule),
             Err(error) => {
-                self.report("BadSchedule", path, error.to_string(), error.hint.as_deref());
+                self.report(Code::BadSchedule.as_str(), path, error.to_string(), error.hint.as_deref());
                 None
             }
         }
@@ -403,11 +411,11 @@ impl Checker<'_> {
         let RateLimit { min_interval_ms, burst } = limit;
         if burst == 0 || burst > BURST_MAX {
             let message = format!("the burst must be between 1 and {BURST_MAX}, not {burst}");
-            self.report("BadRateLimit", burst_path, message, None);
+            self.report(Code::BadRateLimit.as_str(), burst_path, message, None);
         }
         if min_interval_ms > INTERVAL_MS_MAX {
             let message = format!("the minimum interval of {min_interval_ms} ms is longer than a day");
-            self.report("BadRateLimit", interval_path, message, Some("use a schedule"));
+            self.report(Code::BadRateLimit.as_str(), interval_path, message, Some("use a schedule"));
         }
     }
 
@@ -433,7 +441,12 @@ impl Checker<'_> {
         if let Err(error) = Gvk::parse(api_version, kind) {
             let field = if error.kind == "kind" { "kind" } else { "apiVersion" };
             let message = format!("'{}' is not a valid {field}: {}", shown(&error.value), error.reason);
-            self.report("BadKind", &format!("{path}.{field}"), message, Some("for example apps/v1 and Deployment"));
+            self.report(
+                Code::BadKind.as_str(),
+                &format!("{path}.{field}"),
+                message,
+                Some("for example apps/v1 and Deployment"),
+            );
         }
         self.name_selector(&format!("{path}.nameSelector"), name_selector);
         self.namespace_names(&format!("{path}.namespaceNames"), namespace_names);
@@ -456,7 +469,12 @@ impl Checker<'_> {
         let mut seen = Vec::new();
         for (index, event) in events.iter().enumerate() {
             if seen.contains(event) {
-                self.report("BadEvents", &self.item(path, index), format!("{event:?} is listed twice"), None);
+                self.report(
+                    Code::BadEvents.as_str(),
+                    &self.item(path, index),
+                    format!("{event:?} is listed twice"),
+                    None,
+                );
                 break;
             }
             seen.push(*event);
@@ -465,7 +483,7 @@ impl Checker<'_> {
 
     fn includes(&mut self, path: &str, names: &[String], snapshots: &[&str]) {
         if names.len() > BINDINGS_PER_HOOK {
-            return self.report("UnknownBinding", path, "names more bindings than a hook can have", None);
+            return self.report(Code::UnknownBinding.as_str(), path, "names more bindings than a hook can have", None);
         }
         let mut included = BTreeSet::new();
         for (index, name) in names.iter().enumerate() {
@@ -473,9 +491,9 @@ impl Checker<'_> {
             if !snapshots.contains(&name.as_str()) {
                 let message = format!("the hook has no kubernetes binding '{}'", shown(name));
                 let hint = crate::package::nearest(name, snapshots).map(|nearest| format!("did you mean '{nearest}'?"));
-                self.report("UnknownBinding", path, message, hint.as_deref());
+                self.report(Code::UnknownBinding.as_str(), path, message, hint.as_deref());
             } else if !included.insert(name) {
-                self.report("DuplicateBinding", path, format!("'{name}' is listed twice"), None);
+                self.report(Code::DuplicateBinding.as_str(), path, format!("'{name}' is listed twice"), None);
             }
         }
     }
@@ -484,7 +502,7 @@ impl Checker<'_> {
     fn few(&mut self, path: &str, length: usize) -> bool {
         if length > SELECTORS_MAX {
             self.report(
-                "TooManySelectors",
+                Code::TooManySelectors.as_str(),
                 path,
                 format!("{length} entries exceed the limit of {SELECTORS_MAX}"),
                 None,
@@ -504,9 +522,14 @@ impl Checker<'_> {
             let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | ':' | '_');
             if name.is_empty() || name.len() > NAME_CHARACTERS || !name.chars().all(plain) {
                 let hint = name.contains('*').then_some("names are matched exactly; use a label selector");
-                self.report("BadNameSelector", path, format!("'{}' is not a valid object name", shown(name)), hint);
+                self.report(
+                    Code::BadNameSelector.as_str(),
+                    path,
+                    format!("'{}' is not a valid object name", shown(name)),
+                    hint,
+                );
             } else if !seen.insert(name) {
-                self.report("BadNameSelector", path, format!("'{name}' is listed twice"), None);
+                self.report(Code::BadNameSelector.as_str(), path, format!("'{name}' is listed twice"), None);
             }
         }
     }
@@ -519,7 +542,7 @@ impl Checker<'_> {
             if crate::identity::dns_label("namespace", name).is_err() {
                 let hint = name.contains('*').then_some("names are matched exactly; select namespaces by label");
                 let message = format!("'{}' is not a valid namespace name", shown(name));
-                self.report("BadNameSelector", &self.item(path, index), message, hint);
+                self.report(Code::BadNameSelector.as_str(), &self.item(path, index), message, hint);
             }
         }
     }
@@ -535,7 +558,12 @@ impl Checker<'_> {
             self.label_key(&path, key);
             self.label_value(&path, value);
             if !seen.insert(key) {
-                self.report("BadLabelSelector", &path, format!("the label '{}' is listed twice", shown(key)), None);
+                self.report(
+                    Code::BadLabelSelector.as_str(),
+                    &path,
+                    format!("the label '{}' is listed twice", shown(key)),
+                    None,
+                );
             }
         }
         for (index, requirement) in match_expressions.iter().enumerate() {
@@ -549,11 +577,16 @@ impl Checker<'_> {
         self.label_key(path, key);
         match operator {
             LabelOperator::In | LabelOperator::NotIn if values.is_empty() => {
-                self.report("BadLabelSelector", path, format!("{operator:?} needs at least one value"), None);
+                self.report(
+                    Code::BadLabelSelector.as_str(),
+                    path,
+                    format!("{operator:?} needs at least one value"),
+                    None,
+                );
             }
             LabelOperator::Exists | LabelOperator::DoesNotExist if !values.is_empty() => {
                 let message = format!("{operator:?} takes no values");
-                self.report("BadLabelSelector", path, message, Some("use In or NotIn"));
+                self.report(Code::BadLabelSelector.as_str(), path, message, Some("use In or NotIn"));
             }
             _ if self.few(path, values.len()) => {
                 for value in values {
@@ -571,14 +604,24 @@ impl Checker<'_> {
         };
         if !qualified(name) || name.is_empty() || !prefix.is_none_or(subdomain) {
             let hint = Some("for example app.kubernetes.io/name");
-            self.report("BadLabelSelector", path, format!("'{}' is not a valid label key", shown(key)), hint);
+            self.report(
+                Code::BadLabelSelector.as_str(),
+                path,
+                format!("'{}' is not a valid label key", shown(key)),
+                hint,
+            );
         }
     }
 
     fn label_value(&mut self, path: &str, value: &str) {
         if !qualified(value) {
             let hint = Some("up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends");
-            self.report("BadLabelSelector", path, format!("'{}' is not a valid label value", shown(value)), hint);
+            self.report(
+                Code::BadLabelSelector.as_str(),
+                path,
+                format!("'{}' is not a valid label value", shown(value)),
+                hint,
+            );
         }
     }
 
@@ -596,18 +639,23 @@ impl Checker<'_> {
         let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '[' | ']');
         if field.is_empty() || field.len() > NAME_CHARACTERS || !field.chars().all(plain) {
             let hint = Some("for example status.phase");
-            self.report("BadFieldSelector", path, format!("'{}' is not a valid field path", shown(field)), hint);
+            self.report(
+                Code::BadFieldSelector.as_str(),
+                path,
+                format!("'{}' is not a valid field path", shown(field)),
+                hint,
+            );
         }
         if value.len() > TEXT_CHARACTERS || value.chars().any(char::is_control) {
-            self.report("BadFieldSelector", path, "the value is too long or has control characters", None);
+            self.report(Code::BadFieldSelector.as_str(), path, "the value is too long or has control characters", None);
         }
         if field == "metadata.namespace" {
             let hint = Some("objects of the application's own namespace are selected anyway");
-            self.report("BadFieldSelector", path, "the namespace cannot be selected", hint);
+            self.report(Code::BadFieldSelector.as_str(), path, "the namespace cannot be selected", hint);
         }
         if names && field == "metadata.name" && *equals {
             let message = "metadata.name and a name selector are mutually exclusive";
-            self.report("BadFieldSelector", path, message, Some("use the name selector"));
+            self.report(Code::BadFieldSelector.as_str(), path, message, Some("use the name selector"));
         }
     }
 
@@ -617,7 +665,7 @@ impl Checker<'_> {
             Projection::Fields(pointers) => {
                 if pointers.is_empty() {
                     let hint = Some("name fields, or keep the whole object");
-                    self.report("BadPointer", path, "an empty list keeps nothing", hint);
+                    self.report(Code::BadPointer.as_str(), path, "an empty list keeps nothing", hint);
                 }
                 if !self.few(path, pointers.len()) {
                     return;
@@ -627,26 +675,41 @@ impl Checker<'_> {
                     let good = !pointer.is_empty() && pointer.len() <= TEXT_CHARACTERS && segments(pointer).is_some();
                     if !good {
                         let hint = Some("for example /metadata/labels or /data/a~1b for the key a/b");
-                        self.report("BadPointer", path, format!("'{}' is not a JSON pointer", shown(pointer)), hint);
+                        self.report(
+                            Code::BadPointer.as_str(),
+                            path,
+                            format!("'{}' is not a JSON pointer", shown(pointer)),
+                            hint,
+                        );
                     } else if !seen.insert(pointer) {
-                        self.report("BadPointer", path, format!("'{}' is listed twice", shown(pointer)), None);
+                        self.report(
+                            Code::BadPointer.as_str(),
+                            path,
+                            format!("'{}' is listed twice", shown(pointer)),
+                            None,
+                        );
                     }
                 }
             }
             // Whether it is a program only an evaluator can say, and it does when the package is loaded.
             Projection::Jq(program) => {
                 if program.trim().is_empty() {
-                    self.report("JqBadProgram", path, "the jq program is empty", Some("`.` keeps the whole object"));
+                    self.report(
+                        Code::JqBadProgram.as_str(),
+                        path,
+                        "the jq program is empty",
+                        Some("`.` keeps the whole object"),
+                    );
                 } else if program.len() > JQ_PROGRAM_BYTES {
                     let message =
                         format!("the jq program has {} bytes; the limit is {JQ_PROGRAM_BYTES}", program.len());
-                    self.report("JqTooLarge", path, message, Some("export a filter from the component"));
+                    self.report(Code::JqTooLarge.as_str(), path, message, Some("export a filter from the component"));
                 }
             }
             Projection::Component if self.exports_filter => {}
             Projection::Component => {
                 let hint = Some("export the interface 'filter', or name the fields");
-                self.report("FilterMissing", path, "the component exports no filter", hint);
+                self.report(Code::FilterMissing.as_str(), path, "the component exports no filter", hint);
             }
         }
     }

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::catalogue::text;
 use crate::grant::matches_glob;
 use crate::identity::ObjectRef;
+use crate::reason::Code;
 use crate::release::conflict::{self, Rule, Settlement, qualified_kind};
 use crate::release::{Directives, Ownership, ReleaseObject, ResourcePolicy};
 
@@ -15,7 +16,7 @@ use crate::release::{Directives, Ownership, ReleaseObject, ResourcePolicy};
 mod tests;
 
 /// Reason of the condition `Drifted`.
-pub const OBJECTS_EDITED: &str = "ObjectsEdited";
+pub const OBJECTS_EDITED: &str = Code::ObjectsEdited.as_str();
 /// Ignore rules of one application.
 pub const IGNORE_RULES_MAX: usize = 200;
 /// Fields that are named for one object.

@@ -10,6 +10,7 @@ use crate::event::{Answer, Failure};
 use crate::hook::Trigger;
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
+use crate::reason::Code;
 use crate::requirement::Platform;
 use crate::status::Status;
 
@@ -320,19 +321,19 @@ impl Cause {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Scheduled => "Scheduled",
-            Self::SettingsChanged => "SettingsChanged",
-            Self::MaintenanceChanged => "MaintenanceChanged",
-            Self::ResourceRequestsChanged => "ResourceRequestsChanged",
-            Self::PlatformChanged => "PlatformChanged",
-            Self::UpdateStarted => "UpdateStarted",
-            Self::RemovalStarted => "RemovalStarted",
-            Self::DriftDetected => "DriftDetected",
-            Self::HookValuesChanged => "HookValuesChanged",
-            Self::RequirementsLost => "RequirementsLost",
-            Self::RequirementsMet => "RequirementsMet",
-            Self::RetryRequested => "RetryRequested",
-            Self::RollbackRequested => "RollbackRequested",
-            Self::RollbackWithdrawn => "RollbackWithdrawn",
+            Self::SettingsChanged => Code::SettingsChanged.as_str(),
+            Self::MaintenanceChanged => Code::MaintenanceChanged.as_str(),
+            Self::ResourceRequestsChanged => Code::ResourceRequestsChanged.as_str(),
+            Self::PlatformChanged => Code::PlatformChanged.as_str(),
+            Self::UpdateStarted => Code::UpdateStarted.as_str(),
+            Self::RemovalStarted => Code::RemovalStarted.as_str(),
+            Self::DriftDetected => Code::DriftDetected.as_str(),
+            Self::HookValuesChanged => Code::HookValuesChanged.as_str(),
+            Self::RequirementsLost => Code::RequirementsLost.as_str(),
+            Self::RequirementsMet => Code::RequirementsMet.as_str(),
+            Self::RetryRequested => Code::RetryRequested.as_str(),
+            Self::RollbackRequested => Code::RollbackRequested.as_str(),
+            Self::RollbackWithdrawn => Code::RollbackWithdrawn.as_str(),
         }
     }
 }

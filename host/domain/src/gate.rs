@@ -17,6 +17,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::ObjectRef;
 use crate::input::Intent;
+use crate::reason::Code;
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
 #[cfg(test)]
@@ -196,7 +197,7 @@ pub fn admit_purge(
     // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
     let wanted = &intent.desired.settings;
     if !are_settings_valid && (wanted.is_null() || wanted.get("orphanResources").is_some()) {
-        return Err(skipped("SettingsInvalid", &"the settings are invalid or missing"));
+        return Err(skipped(Code::SettingsInvalid.as_str(), &"the settings are invalid or missing"));
     }
     let kinds = kinds.into_iter().map(|orphan| match orphan.group {
         Some(group) => (orphan.kind, format!("{group}/{}", orphan.version)),

@@ -27,6 +27,7 @@ use crate::hook::KubernetesBinding;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
+use crate::reason::Code;
 
 pub mod approval;
 pub mod difference;
@@ -351,7 +352,7 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
                 Decision::Allow
             } else {
                 deny(
-                    "InterfaceNotGranted",
+                    Code::InterfaceNotGranted.as_str(),
                     &format_args!("import of interface '{}'", interface.as_str()),
                     "the interface is not granted",
                     format!(
@@ -365,19 +366,19 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
         Request::Watch { gvk, names, namespaces, scope } => {
             let what = format!("watch of {gvk}");
             if let Some(why) = kinds::malformed(gvk) {
-                return deny("BadBinding", &what, why, "spell apiVersion and kind as the API server does");
+                return deny(Code::BadBinding.as_str(), &what, why, "spell apiVersion and kind as the API server does");
             }
             let only_name = if let [name] = names { Some(name.as_str()) } else { None };
             if let Some(own) = kinds::unreadable(application, gvk, only_name) {
-                return deny("HostObject", &what, own, "hooks cannot see the objects of the host itself");
+                return deny(Code::HostObject.as_str(), &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {
                 let why = format!("it selects {} names; the limit is {}", names.len(), limits::NAMES_PER_BINDING);
-                return deny("BadBinding", &what, why, "select by label");
+                return deny(Code::BadBinding.as_str(), &what, why, "select by label");
             }
             // A name becomes part of a field selector, where `,` and `=` would select something else.
             if let Some(why) = names.iter().find_map(|name| bad_name(name)) {
-                return deny("BadBinding", &what, why, "use valid object names");
+                return deny(Code::BadBinding.as_str(), &what, why, "use valid object names");
             }
             if let Some(namespace) = namespaces.iter().find(|it| !application.may_enter(it)) {
                 return out_of_reach(application, &what, namespace);
@@ -418,10 +419,10 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     let Wanted { application, gvk, name, place, .. } = *wanted;
     let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
     if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(name?)) {
-        return deny("BadBinding", &what, why, "spell apiVersion, kind and name as the API server does");
+        return deny(Code::BadBinding.as_str(), &what, why, "spell apiVersion, kind and name as the API server does");
     }
     if let Some(why) = kinds::unreadable(application, gvk, name) {
-        return deny("HostObject", &what, why, "packages cannot read the objects of the host itself");
+        return deny(Code::HostObject.as_str(), &what, why, "packages cannot read the objects of the host itself");
     }
     if wanted.is_in(grant) {
         return Decision::Allow;
@@ -429,12 +430,12 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     match (place, wanted.not_granted(grant, &what)) {
         (Place::AllNamespaces, _) if !application.is_module() => {
             let why = "an application cannot read all namespaces";
-            deny("ForeignNamespace", &what, why, "name the namespace, for example .Release.Namespace")
+            deny(Code::ForeignNamespace.as_str(), &what, why, "name the namespace, for example .Release.Namespace")
         }
         (Place::Namespace(other), Decision::Deny(denial)) if !application.may_enter(other) => {
             match application.is_module() {
                 true => out_of_reach(application, &what, other),
-                false => Decision::Deny(Denial { reason: "ForeignNamespace".to_owned(), ..denial }),
+                false => Decision::Deny(Denial { reason: Code::ForeignNamespace.as_str().to_owned(), ..denial }),
             }
         }
         (_, denied) => denied,
@@ -454,11 +455,11 @@ pub fn allows_binding(
     let (namespaces, by_label) = (&binding.namespace_names, binding.namespace_labels.is_some());
     if by_label && !application.is_module() {
         let why = "hooks of an application see its own namespace only";
-        return deny("ForeignNamespace", &what, why, "remove the namespace selector");
+        return deny(Code::ForeignNamespace.as_str(), &what, why, "remove the namespace selector");
     }
     if application.is_module() && scope == Scope::Cluster && (by_label || !namespaces.is_empty()) {
         return deny(
-            "BadBinding",
+            Code::BadBinding.as_str(),
             &what,
             "the kind is cluster-scoped and has no namespace",
             "remove the namespace selector",
@@ -481,7 +482,7 @@ pub fn allows_rendered(
     let gvk = &target.gvk;
     let what = format!("rendered {target}");
     if let Some(why) = kinds::forbidden(application, gvk).filter(|_| gvk.group != "apiextensions.k8s.io") {
-        return deny("HostObject", &what, why, "remove the object from the templates");
+        return deny(Code::HostObject.as_str(), &what, why, "remove the object from the templates");
     }
     if gvk.group.is_empty()
         && gvk.kind == "Secret"
@@ -493,7 +494,12 @@ pub fn allows_rendered(
         return deny("Credentials", &what, "the Secret would be a cluster credential", "remove it from the templates");
     }
     if object::refers_to_record(application, object) {
-        return deny("HostObject", &what, "the object refers to a release record", "use a Secret of the module");
+        return deny(
+            Code::HostObject.as_str(),
+            &what,
+            "the object refers to a release record",
+            "use a Secret of the module",
+        );
     }
     let wanted = Wanted::apply(application, target);
     if (kinds::gives_rights(gvk) || target.namespace != application.namespace()) && !wanted.is_in(grant) {
@@ -513,24 +519,24 @@ pub fn allows_in_cluster(application: &ApplicationId, grant: &Grant, target: &Ob
 fn out_of_reach(application: &ApplicationId, what: &impl fmt::Display, namespace: &str) -> Decision {
     if application.is_module() {
         let why = format!("{namespace:?} is not a valid namespace name");
-        return deny("BadNamespace", what, why, "use at most 63 lower-case letters, digits and '-'");
+        return deny(Code::BadNamespace.as_str(), what, why, "use at most 63 lower-case letters, digits and '-'");
     }
     let why = format!("the hooks of this application may only name namespace '{}'", application.namespace());
-    deny("ForeignNamespace", what, why, "leave the namespace empty")
+    deny(Code::ForeignNamespace.as_str(), what, why, "leave the namespace empty")
 }
 
 fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Operation, scope: Scope) -> Decision {
     let target = &operation.target;
     if let Some(why) = kinds::malformed(&target.gvk) {
-        return deny("BadOperation", operation, why, "spell apiVersion and kind as the API server does");
+        return deny(Code::BadOperation.as_str(), operation, why, "spell apiVersion and kind as the API server does");
     }
     if let Some(own) = kinds::forbidden(application, &target.gvk) {
-        return deny("HostObject", operation, own, "hooks cannot change the objects of the host itself");
+        return deny(Code::HostObject.as_str(), operation, own, "hooks cannot change the objects of the host itself");
     }
     let cluster = scope == Scope::Cluster || kinds::is_cluster_scoped(&target.gvk);
     if cluster && !target.namespace.is_empty() {
         return deny(
-            "BadOperation",
+            Code::BadOperation.as_str(),
             operation,
             "the kind is cluster-scoped and has no namespace",
             "leave the namespace empty",
@@ -543,12 +549,17 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         named => return out_of_reach(application, operation, named),
     };
     if let Some(why) = bad_name(&target.name) {
-        return deny("BadOperation", operation, why, "use a valid object name");
+        return deny(Code::BadOperation.as_str(), operation, why, "use a valid object name");
     }
     let takes_none =
         matches!(operation.action, Action::Create { .. } | Action::CreateIfNotExists { .. } | Action::Delete { .. });
     if operation.subresource.is_some_and(|it| takes_none || it == Subresource::Eviction) && !operation.is_eviction() {
-        return deny("BadOperation", operation, "a subresource can only be patched or applied", "omit the subresource");
+        return deny(
+            Code::BadOperation.as_str(),
+            operation,
+            "a subresource can only be patched or applied",
+            "omit the subresource",
+        );
     }
     for &verb in verbs_of(&operation.action) {
         let wanted = Wanted { application, verb, gvk: &target.gvk, name: Some(&target.name), place };

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::reason::Code;
+
 /// The tip for an object that is not healthy.
 pub(crate) const INSPECT_TIP: &str = "`barbless why` shows the cause";
 /// The kinds that are Progressing while they lack ready Pods. Others, such as a running CronJob, may be so in normal operation.
@@ -63,11 +65,16 @@ impl ApplicationHealth {
             // What is suspended is as somebody wants it.
             "Healthy" | "Suspended" => return None,
             "Progressing" => ("False", "Reconciling", true, Some(INSPECT_TIP)),
-            "Missing" => {
-                ("False", "ResourceMissing", true, Some("deleted objects are restored, except in maintenance"))
-            }
+            "Missing" => (
+                "False",
+                Code::ResourceMissing.as_str(),
+                true,
+                Some("deleted objects are restored, except in maintenance"),
+            ),
             "Degraded" => ("False", "Degraded", false, None),
-            _ => ("Unknown", "HealthUnknown", false, Some("status.health names the check of each resource")),
+            _ => {
+                ("Unknown", Code::HealthUnknown.as_str(), false, Some("status.health names the check of each resource"))
+            }
         };
         let first = self.resources.iter().find(|it| it.status == self.status).filter(|it| !it.message.is_empty());
         let message = first.map_or_else(|| self.message.clone(), |it| format!("{}: {}", self.message, it.message));

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::drift::DriftPolicy;
 use crate::event::{Desired, Failure};
+use crate::reason::Code;
 use crate::release::conflict::{self, Rule};
 use crate::release::{Plan, rendering};
 use crate::request::{KEEP_SECRETS, ROLLBACK_TO, TAKE_OVER_ALLOW_CHANGES};
@@ -87,7 +88,7 @@ impl Retention {
         let message = format!(
             "the objects and release records stay because {cause}; an Application of the same name resumes them"
         );
-        Failure::new("ReleaseKept", message)
+        Code::ReleaseKept.failure(message)
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::identity::ObjectRef;
 use crate::limits::TIMEOUT_NAMES;
+use crate::reason::Code;
 
 mod eviction;
 mod failure;
@@ -191,7 +192,7 @@ pub enum OperationResult {
 }
 
 /// Reason of an operation that was under way when it had to end: nobody knows whether the API server did it.
-pub const OUTCOME_UNKNOWN: &str = "OutcomeUnknown";
+pub const OUTCOME_UNKNOWN: &str = Code::OutcomeUnknown.as_str();
 
 /// What was done of a list of operations that was not carried out as a whole, in words, with as many names as anybody
 /// reads.

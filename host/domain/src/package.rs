@@ -26,6 +26,7 @@ pub use self::reader::{kind, nearest};
 use crate::declaration::v1;
 use crate::event::Failure;
 use crate::grant::Permission;
+use crate::reason::Code;
 use crate::schema::{Schema, SchemaDocument};
 
 /// Manifest of a package.
@@ -147,14 +148,19 @@ impl PackageSource {
     pub fn insert(&mut self, path: &str, bytes: Vec<u8>) -> Result<(), Problem> {
         let odd = |segment: &str| segment.is_empty() || segment == "." || segment == "..";
         if path.len() > 1024 || path.split('/').any(odd) || path.contains(['\\', '\0']) {
-            return Err(Problem::new("BadPath", path, "", "is not a plain relative path"));
+            return Err(Problem::new(Code::BadPath.as_str(), path, "", "is not a plain relative path"));
         }
         if self.files.len() >= FILES_MAX {
-            return Err(Problem::new("TooManyFiles", path, "", format!("exceeds the limit of {FILES_MAX} files")));
+            return Err(Problem::new(
+                Code::TooManyFiles.as_str(),
+                path,
+                "",
+                format!("exceeds the limit of {FILES_MAX} files"),
+            ));
         }
         match Arc::make_mut(&mut self.files).insert(path.to_owned(), bytes) {
             None => Ok(()),
-            Some(_) => Err(Problem::new("DuplicateFile", path, "", "appears twice")),
+            Some(_) => Err(Problem::new(Code::DuplicateFile.as_str(), path, "", "appears twice")),
         }
     }
 
@@ -202,7 +208,7 @@ impl PackageSource {
     pub(crate) fn text(&self, path: &str) -> Option<Result<Cow<'_, str>, Problem>> {
         Some(
             barbless_yaml::decode(self.get(path)?)
-                .map_err(|error| Problem::new("NotUtf8", path, "", error.to_string())),
+                .map_err(|error| Problem::new(Code::NotUtf8.as_str(), path, "", error.to_string())),
         )
     }
 
@@ -286,7 +292,8 @@ impl Package {
         if components.len() > COMPONENTS_MAX {
             let message = format!("{} components exceed the limit of {COMPONENTS_MAX}", components.len());
             problems.push(
-                Problem::new("TooManyComponents", "hooks", "", message).hint("put several hooks into a component"),
+                Problem::new(Code::TooManyComponents.as_str(), "hooks", "", message)
+                    .hint("put several hooks into a component"),
             );
         }
         let (bindings, more) = v1::load(&source);
@@ -296,7 +303,8 @@ impl Package {
             let has_wildcard = |line: &Permission| line.namespaces.iter().flatten().any(|it| it.contains('*'));
             if let Some(index) = manifest.permissions.iter().position(has_wildcard) {
                 let pointer = format!("/permissions/{index}/namespaces");
-                let problem = Problem::new("ForeignNamespace", file, &pointer, "only modules can use '*' here");
+                let problem =
+                    Problem::new(Code::ForeignNamespace.as_str(), file, &pointer, "only modules can use '*' here");
                 problems.push(problem.hint("name each namespace"));
             }
         }
@@ -334,7 +342,7 @@ impl Package {
                 ("an application, not a module", "set `type: Module`, or install it with an Application")
             }
         };
-        Err(Failure::new("WrongPackageType", format!("package {} is {what}", self.manifest.name)).hint(hint))
+        Err(Code::WrongPackageType.failure(format!("package {} is {what}", self.manifest.name)).hint(hint))
     }
 
     /// Files of the chart, by path: `Chart.yaml`, `values.yaml`, `templates/`, `charts/` and `crds/`.
@@ -368,7 +376,7 @@ fn static_values(source: &PackageSource, problems: &mut Vec<Problem>) -> Map<Str
         Some(Document { value: Value::Object(values), .. }) => values,
         Some(Document { value: Value::Null, .. }) | None => Map::new(),
         Some(_) => {
-            problems.push(Problem::new("BadType", STATIC_VALUES, "", "must be an object"));
+            problems.push(Problem::new(Code::BadType.as_str(), STATIC_VALUES, "", "must be an object"));
             Map::new()
         }
     }
@@ -380,7 +388,7 @@ fn images(source: &PackageSource, problems: &mut Vec<Problem>) -> BTreeMap<Strin
     let document = text.map_err(|problem| vec![problem]).and_then(|text| Document::parse(IMAGES_DIGESTS, &text));
     let Some(document) = keep(document, problems) else { return BTreeMap::new() };
     let Some(entries) = document.value.as_object() else {
-        problems.push(document.problem("BadType", "", "must be a map of image names to digests"));
+        problems.push(document.problem(Code::BadType.as_str(), "", "must be a map of image names to digests"));
         return BTreeMap::new();
     };
     let mut images = BTreeMap::new();
@@ -395,7 +403,11 @@ fn images(source: &PackageSource, problems: &mut Vec<Problem>) -> BTreeMap<Strin
             }
             None => problems.push(
                 document
-                    .problem("BadDigest", &document::join("", name), "must be 'sha256:' and 64 hexadecimal digits")
+                    .problem(
+                        Code::BadDigest.as_str(),
+                        &document::join("", name),
+                        "must be 'sha256:' and 64 hexadecimal digits",
+                    )
                     .hint("this file is written by the build; do not edit it"),
             ),
         }

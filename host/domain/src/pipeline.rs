@@ -22,6 +22,7 @@ use crate::identity::ApplicationId;
 use crate::input::{ApplicationInput, ApplicationOptions, Intent, Retention};
 use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
+use crate::reason::Code;
 use crate::release::tracking::Tracking;
 use crate::status::{Facts, Probe, Status, StatusCondition};
 
@@ -187,7 +188,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             return (app, out);
         }
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
-        Event::Unsettled(why) => app.facts.converged("GlobalValuesUnsettled", why.as_ref()),
+        Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
         Event::Tick => app.tick(now),
     }
     app.pump(now, &mut out);

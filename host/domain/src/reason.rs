@@ -6,6 +6,43 @@
 mod table;
 
 pub use table::AREAS;
+#[doc(hidden)]
+pub use table::Code;
+
+use crate::event::Failure;
+
+impl Code {
+    /// The code as users see it.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    /// `None` for a code that comes from outside.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|code| code.as_str() == text)
+    }
+
+    /// A failure with this reason.
+    #[must_use]
+    pub fn failure(self, message: impl Into<String>) -> Failure {
+        Failure::new(self.as_str(), message)
+    }
+}
+
+/// A reason is stored as text, because hooks and API servers have codes of their own.
+macro_rules! compare_with_code {
+    ($($text:ty),*) => {$(
+        impl PartialEq<Code> for $text {
+            fn eq(&self, code: &Code) -> bool {
+                self[..] == *code.as_str()
+            }
+        }
+    )*};
+}
+
+compare_with_code!(&str, String, &String);
 
 /// How a command exits when it fails with a reason code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

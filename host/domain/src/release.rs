@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::grant::Scope;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::operation::Propagation;
+use crate::reason::Code;
 
 mod accept;
 pub mod adoption;
@@ -350,7 +351,7 @@ impl Refused {
     /// Stable reason of the first problem.
     #[must_use]
     pub fn reason(&self) -> &str {
-        self.problems.first().map_or("BadManifest", |problem| &problem.reason)
+        self.problems.first().map_or(Code::BadManifest.as_str(), |problem| &problem.reason)
     }
 }
 
@@ -465,7 +466,7 @@ fn circle(stuck: &[Work], objects: &[ReleaseObject]) -> Problem {
         .collect();
     let names: Vec<String> = stuck.iter().map(|object| object.target.to_string()).collect();
     Problem {
-        reason: "DependencyCycle".to_owned(),
+        reason: Code::DependencyCycle.as_str().to_owned(),
         source_file: stuck.first().map(|object| object.source.clone()).unwrap_or_default(),
         what: names.join(", "),
         why: "these objects are in a dependency cycle, or depend on one".to_owned(),

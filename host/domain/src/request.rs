@@ -6,8 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::approval::{APPROVE_DELETION, approved_id};
-use crate::event::{Desired, Failure, RefusedRequest};
+use crate::event::{Desired, RefusedRequest};
 use crate::limits::FIELD_CONFLICTS_BYTES;
+use crate::reason::Code;
 use crate::release::conflict;
 
 #[cfg(test)]
@@ -94,7 +95,7 @@ impl Requests {
             let fits = value.len() <= FIELD_CONFLICTS_BYTES;
             if !fits {
                 let message = format!("it has {} bytes; the limit is {FIELD_CONFLICTS_BYTES}", value.len());
-                let failure = Failure::new("BadAnnotation", message).hint("use fewer rules");
+                let failure = Code::BadAnnotation.failure(message).hint("use fewer rules");
                 refused.push(RefusedRequest { place: FIELD_CONFLICTS.to_owned(), failure });
             }
             fits
@@ -133,6 +134,6 @@ fn refusal(place: &str, value: &str, what: &str, hint: &str) -> RefusedRequest {
     if shown.len() < value.len() {
         shown.push('…');
     }
-    let failure = Failure::new("BadAnnotation", format!("{shown:?} is {what}")).hint(hint);
+    let failure = Code::BadAnnotation.failure(format!("{shown:?} is {what}")).hint(hint);
     RefusedRequest { place: place.to_owned(), failure }
 }

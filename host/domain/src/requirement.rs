@@ -10,6 +10,8 @@ use barbless_compat::semver as masterminds;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
+use crate::reason::Code;
+
 mod absence;
 
 pub use absence::{AbsentModules, REQUIREMENTS_UNKNOWN};
@@ -315,7 +317,8 @@ impl ModuleRequirements {
         for requirement in mandatory {
             let version = provided(&requirement.name);
             if !version.is_some_and(|version| requirement.matches(version)) {
-                let reason = if version.is_some() { "ModuleVersionUnmet" } else { "ModuleNotEnabled" };
+                let reason =
+                    if version.is_some() { Code::ModuleVersionUnmet.as_str() } else { Code::ModuleNotEnabled.as_str() };
                 unmet.push(Unmet {
                     reason: reason.to_owned(),
                     subject: format!("module {}", requirement.name),
@@ -327,7 +330,7 @@ impl ModuleRequirements {
         for requirement in conditional {
             if platform.modules.get(&requirement.name).is_some_and(|version| !requirement.matches(version)) {
                 unmet.push(Unmet {
-                    reason: "ModuleVersionUnmet".to_owned(),
+                    reason: Code::ModuleVersionUnmet.as_str().to_owned(),
                     subject: format!("module {} (only if enabled)", requirement.name),
                     required: required(requirement),
                     actual: found(&requirement.name),
@@ -342,7 +345,7 @@ impl ModuleRequirements {
             if !group.modules.iter().any(|member| provided(&member.name).is_some_and(|version| member.matches(version)))
             {
                 unmet.push(Unmet {
-                    reason: "AnyOfUnmet".to_owned(),
+                    reason: Code::AnyOfUnmet.as_str().to_owned(),
                     subject: format!("anyOf group {}", group.name),
                     required: format!("one of {}", list(group.modules.iter().map(ToString::to_string).collect())),
                     actual: list(
@@ -355,7 +358,7 @@ impl ModuleRequirements {
             let present: Vec<&ModuleRequirement> = group.modules.iter().filter(holds).collect();
             if !present.is_empty() {
                 unmet.push(Unmet {
-                    reason: "NoneOfPresent".to_owned(),
+                    reason: Code::NoneOfPresent.as_str().to_owned(),
                     subject: format!("noneOf group {}", group.name),
                     required: format!("none of {}", list(group.modules.iter().map(ToString::to_string).collect())),
                     actual: list(

@@ -11,6 +11,7 @@ use sha2::{Digest as _, Sha256};
 use crate::hook::{Change, Trigger};
 use crate::limits::Limit;
 use crate::operation::{Operation, OperationResult};
+use crate::reason::Code;
 
 mod effects;
 
@@ -343,19 +344,19 @@ impl RunEnd {
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Ok => "Succeeded",
-            Self::HookError(_) => "HookError",
-            Self::Trap { panic: Some(_), .. } => "HookPanicked",
-            Self::Trap { .. } => "HookTrapped",
-            Self::TimedOut { clock: Clock::Cpu, .. } => "HookCpuTimeExceeded",
-            Self::TimedOut { clock: Clock::Wall, .. } => "HookTimedOut",
-            Self::OutOfMemory { .. } => "HookMemoryExceeded",
-            Self::TooManyCalls { .. } => "HookCallsExceeded",
-            Self::Denied { .. } => "HookDenied",
-            Self::BadOutput { .. } => "HookBadOutput",
-            Self::Cancelled { .. } => "HookCancelled",
-            Self::OperationRefused { .. } => "HookOperationRefused",
-            Self::Unsettled { .. } => "HookNotSettled",
-            Self::HostFault { .. } => "HookHostFault",
+            Self::HookError(_) => Code::HookError.as_str(),
+            Self::Trap { panic: Some(_), .. } => Code::HookPanicked.as_str(),
+            Self::Trap { .. } => Code::HookTrapped.as_str(),
+            Self::TimedOut { clock: Clock::Cpu, .. } => Code::HookCpuTimeExceeded.as_str(),
+            Self::TimedOut { clock: Clock::Wall, .. } => Code::HookTimedOut.as_str(),
+            Self::OutOfMemory { .. } => Code::HookMemoryExceeded.as_str(),
+            Self::TooManyCalls { .. } => Code::HookCallsExceeded.as_str(),
+            Self::Denied { .. } => Code::HookDenied.as_str(),
+            Self::BadOutput { .. } => Code::HookBadOutput.as_str(),
+            Self::Cancelled { .. } => Code::HookCancelled.as_str(),
+            Self::OperationRefused { .. } => Code::HookOperationRefused.as_str(),
+            Self::Unsettled { .. } => Code::HookNotSettled.as_str(),
+            Self::HostFault { .. } => Code::HookHostFault.as_str(),
         }
     }
 }

@@ -24,6 +24,7 @@ pub use self::rule::Expression;
 use self::rule::RuleTree;
 use crate::package::document::{Document, join, on_deep_stack, push};
 use crate::package::{Problem, nearest};
+use crate::reason::Code;
 
 /// Problems of one document that are reported; whoever has more has the same one many times.
 const PROBLEMS_MAX: usize = 100;
@@ -78,7 +79,8 @@ impl SchemaDocument {
             let named = extend.get("schema").and_then(Value::as_str);
             if !named.is_some_and(|name| matches!(name, "settings.yaml" | "config-values.yaml")) {
                 let pointer = join("", EXTEND);
-                let problem = self.document.problem("BadExtend", &pointer, "must be {schema: settings.yaml}");
+                let problem =
+                    self.document.problem(Code::BadExtend.as_str(), &pointer, "must be {schema: settings.yaml}");
                 return Err(vec![
                     problem.hint("the values schema can extend only the settings schema of its own package"),
                 ]);
@@ -187,7 +189,11 @@ impl Schema {
             Err(error) => {
                 // A bad keyword is an error of the schema as an instance of the schema of schemas.
                 let pointer = error.instance_path().as_str().to_owned();
-                problems.push(schema.document.problem("BadSchema", &pointer, one_line(&error.to_string())));
+                problems.push(schema.document.problem(
+                    Code::BadSchema.as_str(),
+                    &pointer,
+                    one_line(&error.to_string()),
+                ));
                 Err(problems)
             }
         }
@@ -218,7 +224,10 @@ impl Schema {
         let mut budget = DEFAULTS_BYTES;
         defaults::fill(&self.0.document, &self.0.key_patterns, value, &mut budget).ok_or_else(|| {
             let message = format!("the defaults of {} take more than {} MiB", self.0.file, DEFAULTS_BYTES >> 20);
-            vec![Problem::new("DefaultsTooLarge", subject, "", message).hint("defaults in nested lists multiply")]
+            vec![
+                Problem::new(Code::DefaultsTooLarge.as_str(), subject, "", message)
+                    .hint("defaults in nested lists multiply"),
+            ]
         })
     }
 
@@ -266,7 +275,7 @@ impl Schema {
                 let known: Vec<&str> = known.iter().map(String::as_str).collect();
                 for key in unexpected {
                     let message = format!("the key '{key}' is not known to {}", self.0.file);
-                    let problem = Problem::new("UnknownKey", subject, &join(pointer, key), message);
+                    let problem = Problem::new(Code::UnknownKey.as_str(), subject, &join(pointer, key), message);
                     problems.push(match nearest(key, &known) {
                         Some(nearest) => problem.hint(format!("did you mean '{nearest}'?")),
                         None if known.is_empty() => problem,
@@ -277,7 +286,7 @@ impl Schema {
             ValidationErrorKind::Required { property } => {
                 let name = property.as_str().unwrap_or_default();
                 let message = format!("the key '{name}' is missing");
-                problems.push(Problem::new("MissingKey", subject, pointer, message));
+                problems.push(Problem::new(Code::MissingKey.as_str(), subject, pointer, message));
             }
             ValidationErrorKind::Type { kind } => {
                 let wanted = match kind {
@@ -288,19 +297,19 @@ impl Schema {
                 };
                 let found = crate::package::kind(error.instance());
                 let message = format!("must be of type {wanted}, not {found}");
-                problems.push(Problem::new("BadType", subject, pointer, message));
+                problems.push(Problem::new(Code::BadType.as_str(), subject, pointer, message));
             }
             // An object without properties that is closed; which of its keys, the error does not say.
             ValidationErrorKind::FalseSchema => {
                 let message = format!("has keys, but {} declares none here", self.0.file);
-                let problem = Problem::new("UnknownKey", subject, pointer, message);
+                let problem = Problem::new(Code::UnknownKey.as_str(), subject, pointer, message);
                 if !problems.contains(&problem) {
                     problems.push(problem);
                 }
             }
             _ => {
                 let message = one_line(&error.masked_with("the value").to_string());
-                problems.push(Problem::new("SchemaViolated", subject, pointer, message));
+                problems.push(Problem::new(Code::SchemaViolated.as_str(), subject, pointer, message));
             }
         }
     }
@@ -358,7 +367,7 @@ fn immutable(
             let path = crate::package::dotted(pointer);
             let message = format!("field \"{path}\" is immutable: it can only be set when the application is created");
             let hint = "set it back, or create another application";
-            problems.push(Problem::new("FieldImmutable", subject, pointer, message).hint(hint));
+            problems.push(Problem::new(Code::FieldImmutable.as_str(), subject, pointer, message).hint(hint));
         }
         return;
     }

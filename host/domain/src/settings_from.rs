@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::event::Failure;
 use crate::identity::{Gvk, ObjectRef};
 use crate::package::document::{Document, join};
+use crate::reason::Code;
 use crate::values::merge;
 
 /// The field of an Application.
@@ -16,7 +17,7 @@ pub const SETTINGS_FROM: &str = "spec.settingsFrom";
 pub const SOURCES_MAX: usize = 16;
 const DEFAULT_KEY: &str = "values.yaml";
 const PATH_SEGMENTS_MAX: usize = 32;
-const INVALID: &str = "SettingsSourceInvalid";
+const INVALID: &str = Code::SettingsSourceInvalid.as_str();
 
 /// One entry of `spec.settingsFrom`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -82,8 +83,10 @@ impl SettingsSource {
         if crate::grant::is_record(&self.object("").gvk, &self.name, object)
             || object["type"] == "kubernetes.io/service-account-token"
         {
-            let failure =
-                self.failure("SettingsSourceForbidden", "release records and ServiceAccount tokens cannot be sources");
+            let failure = self.failure(
+                Code::SettingsSourceForbidden.as_str(),
+                "release records and ServiceAccount tokens cannot be sources",
+            );
             return Err(failure.hint("put the settings into a Secret of their own"));
         }
         Ok(())
@@ -102,7 +105,7 @@ impl SettingsSource {
     }
 
     fn empty(&self) -> Failure {
-        self.failure("SettingsSourceEmpty", &format!("key '{}' is empty", self.key()))
+        self.failure(Code::SettingsSourceEmpty.as_str(), &format!("key '{}' is empty", self.key()))
             .hint("give it a value, or remove the entry from the Application")
     }
 
@@ -119,7 +122,7 @@ impl SettingsSource {
             }
             (None, None) => {
                 return Err(self
-                    .failure("SettingsSourceNotFound", &format!("it has no key '{key}'"))
+                    .failure(Code::SettingsSourceNotFound.as_str(), &format!("it has no key '{key}'"))
                     .hint("add the key, or set valuesKey"));
             }
         };
@@ -159,7 +162,7 @@ pub fn merge_sources(sources: &[(&SettingsSource, Option<Value>)], inline: &Valu
             Some(object) => source.text(object)?,
             None if source.optional => continue,
             None => {
-                let failure = source.failure("SettingsSourceNotFound", "it does not exist");
+                let failure = source.failure(Code::SettingsSourceNotFound.as_str(), "it does not exist");
                 return Err(
                     failure.hint("create it in the namespace of the Application, or mark the entry as optional")
                 );

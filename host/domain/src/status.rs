@@ -18,7 +18,7 @@ use crate::pipeline::{
     App, DeletionStep, DisableAt, EnableAt, NOT_SYNCHRONISED, RemoveAt, RollbackAt, RunAt, Task, again_and_again,
     not_synchronised,
 };
-use crate::reason::ExitClass;
+use crate::reason::{Code, ExitClass};
 use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 
@@ -38,7 +38,7 @@ pub(crate) use facts::Probe;
 /// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
 pub const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
-const WANTED: [&str; 3] = ["ApplyingManifests", "SettingsChanged", "RolledBack"];
+const WANTED: [&str; 3] = [Code::ApplyingManifests.as_str(), Code::SettingsChanged.as_str(), Code::RolledBack.as_str()];
 
 /// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something. Internal.
 #[doc(hidden)]
@@ -236,7 +236,7 @@ fn of_lifecycle(app: &App) -> Status {
     let facts = app.facts();
     let deleting = app.is_removing();
     let unmet = (!app.unmet().is_empty()).then(|| Blocker {
-        reason: "RequirementsUnmet".to_owned(),
+        reason: Code::RequirementsUnmet.as_str().to_owned(),
         message: app.unmet().join("; "),
         hint: Some("the application resumes automatically when the requirements are met".to_owned()),
         step: Step::Other,
@@ -246,7 +246,7 @@ fn of_lifecycle(app: &App) -> Status {
     let event_hook = worst.map(|(hook, failing)| {
         let failure = again_and_again(failing.failure.clone(), hook, failing.times);
         let message = format!("hook '{hook}': {}: {}", failure.reason, failure.message);
-        Blocker { reason: "HookFailed".to_owned(), message, hint: failure.hint, step: Step::Other }
+        Blocker { reason: Code::HookFailed.as_str().to_owned(), message, hint: failure.hint, step: Step::Other }
     });
     let degraded = facts.degraded.iter().next().map(|((hook, binding), why)| Blocker {
         reason: NOT_SYNCHRONISED.to_owned(),
@@ -264,7 +264,7 @@ fn of_lifecycle(app: &App) -> Status {
     blockers.extend(degraded);
     blockers.extend(event_hook);
     blockers.extend(facts.dropped.as_ref().map(|what| Blocker {
-        reason: "HookFailed".to_owned(),
+        reason: Code::HookFailed.as_str().to_owned(),
         message: format!("a hook run was dropped: {what}"),
         hint: Some("spread the package's hooks over more queues".to_owned()),
         step: Step::Other,
@@ -317,7 +317,7 @@ fn skipped(app: &App) -> Option<StatusCondition> {
     (!names.is_empty()).then(|| StatusCondition {
         kind: "HooksSkipped".to_owned(),
         status: "True".to_owned(),
-        reason: "SkippedByOperator".to_owned(),
+        reason: Code::SkippedByOperator.as_str().to_owned(),
         message: format!(
             "these hooks do not run as long as the annotation {SKIP_HOOKS} names them: {}",
             names.join(", ")
@@ -335,7 +335,7 @@ fn unknown_hooks(app: &App) -> Option<Failure> {
         let mut names: Vec<&str> = hooks.iter().map(|hook| hook.name.as_str()).collect();
         names.sort_unstable();
         let message = format!("the package has no hook {}", unknown.join(", "));
-        Failure::new("NoSuchHook", message).hint(format!("its hooks are: {}", names.join(", ")))
+        Code::NoSuchHook.failure(message).hint(format!("its hooks are: {}", names.join(", ")))
     })
 }
 
@@ -386,17 +386,17 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     };
     if app.is_removing() {
         let kinds: &[&str] = if facts.installed {
-            &["Installed", "Ready", "Scaled", "Managed", "ConfigurationApplied"]
+            &["Installed", "Ready", "Scaled", "Managed", Code::ConfigurationApplied.as_str()]
         } else {
             &["Installed"]
         };
-        let update = (facts.installed && facts.updated).then_some("UpdateInstalled");
+        let update = (facts.installed && facts.updated).then_some(Code::UpdateInstalled.as_str());
         for kind in kinds.iter().copied().chain(update) {
             add(kind, Some(("False", "Deleting", "the application is being deleted")));
         }
         return list;
     }
-    let requirements = blockers.iter().find(|blocker| blocker.reason == "RequirementsUnmet");
+    let requirements = blockers.iter().find(|blocker| blocker.reason == Code::RequirementsUnmet);
     let scaled = match &facts.health {
         None => Some(("Unknown", "Unknown".to_owned(), "nothing was observed yet".to_owned())),
         Some(_) => facts.unscaled().map(|it| (it.status, it.reason.to_owned(), it.message)),
@@ -423,23 +423,27 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     }
     let applying = match &facts.manifests {
         Condition::False { reason, message, .. } => Some(("False", reason.clone(), message.clone())),
-        Condition::Unknown => Some(("Unknown", "ApplyingManifests".to_owned(), "not applied yet".to_owned())),
+        Condition::Unknown => {
+            Some(("Unknown", Code::ApplyingManifests.as_str().to_owned(), "not applied yet".to_owned()))
+        }
         Condition::True => None,
     };
     let settings = match &facts.configured {
         Condition::False { reason, message, .. } => Some(("False", reason.clone(), message.clone())),
-        Condition::Unknown => Some(("Unknown", "ApplyingManifests".to_owned(), "not applied yet".to_owned())),
+        Condition::Unknown => {
+            Some(("Unknown", Code::ApplyingManifests.as_str().to_owned(), "not applied yet".to_owned()))
+        }
         Condition::True => None,
     };
     // The old version serves until the hooks or the objects of the new one fail; settings alone break nothing.
     let updating = facts.updating();
-    let blocker = blockers.iter().find(|blocker| match blocker.reason.as_str() {
-        "SettingsInvalid" => false,
-        AWAITING_APPROVAL => !updating,
+    let blocker = blockers.iter().find(|blocker| match Code::parse(&blocker.reason) {
+        Some(Code::SettingsInvalid) => false,
+        Some(Code::AwaitingApproval) => !updating,
         _ => !updating || blocker.step == Step::Other,
     });
     let scaled = match blocker {
-        Some(blocker) if updating && blocker.reason == "ManifestsApplyFailed" => Some(no(blocker)),
+        Some(blocker) if updating && blocker.reason == Code::ManifestsApplyFailed => Some(no(blocker)),
         Some(blocker) if updating || blocker.step == Step::Fetch => {
             Some(("Unknown", blocker.reason.clone(), blocker.message.clone()))
         }
@@ -448,22 +452,26 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
     let blocking = blocker.map(no);
     if updating {
         push(
-            "UpdateInstalled",
+            Code::UpdateInstalled.as_str(),
             blockers.first().map(no).or_else(|| {
                 let applying = matches!(&facts.manifests, Condition::False { .. });
-                let reason = if applying { "ApplyingManifests" } else { "Pending" };
+                let reason = if applying { Code::ApplyingManifests.as_str() } else { "Pending" };
                 Some(("False", reason.to_owned(), progress(app)))
             }),
         );
     }
     if facts.updated && !updating {
-        push("UpdateInstalled", None);
+        push(Code::UpdateInstalled.as_str(), None);
     }
     push("Scaled", scaled.clone());
     let unready = facts.unready().map(|it| (it.status, it.reason.to_owned(), it.message));
     push("Ready", blocking.clone().or_else(|| scaled.clone()).or(unready));
     let maintained = facts.maintained.then(|| {
-        ("False", "NoResourceReconciliation".to_owned(), format!("the {} is in maintenance", app.id().noun()))
+        (
+            "False",
+            Code::NoResourceReconciliation.as_str().to_owned(),
+            format!("the {} is in maintenance", app.id().noun()),
+        )
     });
     push("Managed", blocking.or(maintained).or(applying.clone()).or(scaled));
     let unapplied = blockers.first().map(|blocker| {
@@ -471,7 +479,7 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
         // Whether the settings suit a version that cannot be had is not known.
         (if blocker.step == Step::Fetch { "Unknown" } else { status }, reason, message)
     });
-    push("ConfigurationApplied", unapplied.or(settings).or(applying));
+    push(Code::ConfigurationApplied.as_str(), unapplied.or(settings).or(applying));
     list
 }
 
@@ -496,7 +504,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
             None => make("Deleting", progress(app), None),
         };
     }
-    if let Some(blocker) = blockers.iter().find(|blocker| blocker.reason == "RequirementsUnmet") {
+    if let Some(blocker) = blockers.iter().find(|blocker| blocker.reason == Code::RequirementsUnmet) {
         let state = if facts.installed || facts.suspended { "Suspended" } else { "Pending" };
         if let Some(failure) = failure {
             let message =
@@ -508,12 +516,12 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     let updating = facts.updating();
     // What runs is judged before what was only written: invalid settings come last once it is installed.
     let first = if facts.installed && !updating {
-        blockers.iter().find(|blocker| blocker.reason != "SettingsInvalid").or(blockers.first())
+        blockers.iter().find(|blocker| blocker.reason != Code::SettingsInvalid).or(blockers.first())
     } else {
         blockers.first()
     };
     if let Some(blocker) = first {
-        let served = updating && (blocker.step != Step::Other || blocker.reason == "SettingsInvalid");
+        let served = updating && (blocker.step != Step::Other || blocker.reason == Code::SettingsInvalid);
         let state = match (facts.installed, served) {
             _ if blocker.reason == AWAITING_APPROVAL => AWAITING_APPROVAL,
             (_, true) => "Updating",

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use semver::Version;
 
 use crate::pipeline::Rollout;
+use crate::reason::Code;
 use crate::requirement::Platform;
 use crate::status::Milestone;
 
@@ -22,9 +23,9 @@ pub use status::UpdateStatus;
 use policy::Policy;
 use status::{FailedVersion, Rollback, Selection, Upgrade};
 
-const ROLLED_BACK: &str = "UpgradeRolledBack";
+const ROLLED_BACK: &str = Code::UpgradeRolledBack.as_str();
 const UPDATING: &str = "Updating";
-const PAUSED: &str = "UpdatesPaused";
+const PAUSED: &str = Code::UpdatesPaused.as_str();
 /// How long the objects must stay Degraded for a rollback.
 const DEGRADED_FOR: Duration = Duration::from_secs(10);
 /// Workloads must stay unavailable for the length of the observation period, and at least this long.
@@ -116,7 +117,7 @@ impl Decision {
             }
             Some(Selection { version, .. }) => {
                 self.say(
-                    "VersionKept",
+                    Code::VersionKept.as_str(),
                     format!("an update selected version {version}; change spec.packageVersion to leave it"),
                 );
             }
@@ -191,7 +192,8 @@ impl Decision {
         let objection = offers.zip(versions).and_then(|(offers, (to, from))| offers.downgrade_objection(&to, &from));
         if let Some(objection) = objection {
             let message = format!("version {to} failed, and is not rolled back to {from}: {objection}");
-            self.event = Some(Milestone { warning: true, reason: "RollbackForbidden".to_owned(), message });
+            self.event =
+                Some(Milestone { warning: true, reason: Code::RollbackForbidden.as_str().to_owned(), message });
             return false;
         }
         let failed = &mut self.status.failed;
@@ -231,7 +233,7 @@ impl Decision {
             Ok(Some(version)) if *version == pending => {}
             Ok(Some(version)) if *version > pending => match policy.next_window(now) {
                 Some(start) => {
-                    self.say("WaitingForWindow", format!("version {version} is installed at {start}"));
+                    self.say(Code::WaitingForWindow.as_str(), format!("version {version} is installed at {start}"));
                     self.recheck = start.duration_since(now).try_into().ok();
                 }
                 None => {
@@ -243,7 +245,9 @@ impl Decision {
                 self.status.selected = (current > floor).then(|| Selection::new(installed, spec));
             }
             _ if is_pending => {}
-            Ok(_) => self.say("UpToDate", format!("there is no newer version than {installed} to install")),
+            Ok(_) => {
+                self.say(Code::UpToDate.as_str(), format!("there is no newer version than {installed} to install"))
+            }
             Err(failure) => self.say(&failure.reason, failure.message),
         }
     }

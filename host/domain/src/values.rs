@@ -24,6 +24,7 @@ pub use self::helm::{helm_overrides, without_hook_keys};
 use crate::module::values_key;
 use crate::package::document::{join, segments};
 use crate::package::{Package, PackageType, Problem, hex, kind};
+use crate::reason::Code;
 use crate::run::ValuesChange;
 
 /// What settings are called in problems.
@@ -228,7 +229,12 @@ pub fn effective_settings(
         Value::Null => Value::Object(Map::new()),
         Value::Object(_) => settings.clone(),
         other => {
-            return Err(vec![Problem::new("BadType", SETTINGS, "", format!("must be an object, not {}", kind(other)))]);
+            return Err(vec![Problem::new(
+                Code::BadType.as_str(),
+                SETTINGS,
+                "",
+                format!("must be an object, not {}", kind(other)),
+            )]);
         }
     };
     let Some(schema) = &package.settings_schema else {
@@ -236,7 +242,7 @@ pub fn effective_settings(
             None => Ok(settings),
             Some(_) if package.uses_helm_values() => Ok(settings),
             Some(_) => Err(vec![
-                Problem::new("SettingsWithoutSchema", SETTINGS, "", "the package has no settings schema")
+                Problem::new(Code::SettingsWithoutSchema.as_str(), SETTINGS, "", "the package has no settings schema")
                     .hint("remove the settings, or add openapi/settings.yaml to the package"),
             ]),
         };
@@ -325,7 +331,7 @@ fn check(package: &Package, values: &Value, old: Option<&Value>, values_bytes: u
     let bytes = values.to_string().len() as u64;
     if bytes > values_bytes {
         let message = format!("the document has {bytes} bytes, over the limit of {values_bytes}");
-        let problem = Problem::new("ValuesTooLarge", VALUES, "", message);
+        let problem = Problem::new(Code::ValuesTooLarge.as_str(), VALUES, "", message);
         return Err(vec![problem.hint("keep large data in cluster objects and only their names in the values")]);
     }
     match &package.values_schema {
@@ -511,7 +517,7 @@ impl Values {
         patches.compact(&base);
         if patches.entries.len() > CHANGES_MAX {
             let message = format!("hooks have changed more than {CHANGES_MAX} paths");
-            let problem = Problem::new("TooManyChanges", VALUES, "", message);
+            let problem = Problem::new(Code::TooManyChanges.as_str(), VALUES, "", message);
             return Err(vec![problem.hint("set one object instead of each of its fields")]);
         }
         let own = if values == *self.own.values {
@@ -537,23 +543,28 @@ impl Values {
         let Some(path) = segments(&change.pointer).filter(|path| path.len() <= POINTER_SEGMENTS) else {
             let message =
                 format!("{:?} is not a JSON pointer of up to {POINTER_SEGMENTS} segments", shortened(&change.pointer));
-            return Some(at("BadPointer", message).hint("for example /internal/password, with ~1 for / and ~0 for ~"));
+            return Some(
+                at(Code::BadPointer.as_str(), message)
+                    .hint("for example /internal/password, with ~1 for / and ~0 for ~"),
+            );
         };
         let Some(root) = path.first() else {
-            return Some(at("BadPointer", "the whole document cannot be changed".to_owned()));
+            return Some(at(Code::BadPointer.as_str(), "the whole document cannot be changed".to_owned()));
         };
         if root == GLOBAL && (self.whole.is_some() || is_module(&self.package)) {
-            return Some(at("GlobalValuesReadOnly", "the global values can only be read here".to_owned()).hint(
-                "set the value in a global hook, whose own values are the global ones: omit /global from the \
+            return Some(
+                at(Code::GlobalValuesReadOnly.as_str(), "the global values can only be read here".to_owned()).hint(
+                    "set the value in a global hook, whose own values are the global ones: omit /global from the \
                      pointer",
-            ));
+                ),
+            );
         }
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
         let is_set =
             self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, &path));
         if declared || is_set {
             let message = format!("'{root}' is a user setting, which a hook cannot change");
-            return Some(at("SettingOverridden", message).hint(format!(
+            return Some(at(Code::SettingOverridden.as_str(), message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \
                  templates choose"
             )));
@@ -585,7 +596,7 @@ fn shortened(text: &str) -> String {
 /// stored as the whole list (indices of several runs would not compose), and one that makes objects on its way as the
 /// uppermost of them.
 fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChange>, Problem> {
-    let at = |message: &str| Problem::new("BadPath", VALUES, &change.pointer, message);
+    let at = |message: &str| Problem::new(Code::BadPath.as_str(), VALUES, &change.pointer, message);
     let path = segments(&change.pointer).unwrap_or_default();
     let Some((last, way)) = path.split_last() else {
         return Err(at("the whole document cannot be changed"));
@@ -680,7 +691,7 @@ pub struct OrphanKind {
 pub fn orphan_kinds(values: &Value) -> Result<Vec<OrphanKind>, Problem> {
     let pointer = format!("/{ORPHAN_RESOURCES}");
     let bad = |pointer: &str, message: String| {
-        Problem::new("BadOrphanResources", VALUES, pointer, message)
+        Problem::new(Code::BadOrphanResources.as_str(), VALUES, pointer, message)
             .hint("write a list of {kind: Job, version: batch/v1}")
     };
     let list = match values.get(ORPHAN_RESOURCES) {

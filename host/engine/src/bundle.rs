@@ -14,6 +14,7 @@ use barbless_domain::deckhouse::ignored::IGNORED_HOOKS;
 use barbless_domain::declaration::v1;
 use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -49,7 +50,7 @@ impl Bundles for Folder {
         Box::pin(async move {
             match tokio::task::spawn_blocking(move || platform::read_package(&path)).await {
                 Ok(source) => source.map_err(Failure::from),
-                Err(error) => Err(Failure::new("InternalError", format!("reading the package: {error}"))),
+                Err(error) => Err(Code::InternalError.failure(format!("reading the package: {error}"))),
             }
         })
     }
@@ -85,7 +86,7 @@ fn is_of_bindings(path: &str) -> bool {
 pub fn read(folder: &Path) -> Result<PackageSource, Report> {
     let shown = folder.display().to_string();
     if !folder.is_dir() {
-        return Err(Report::new("PackageNotFound", "there is no such folder")
+        return Err(Report::new(Code::PackageNotFound.as_str(), "there is no such folder")
             .at(shown)
             .hint("pass the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)"));
     }
@@ -106,7 +107,7 @@ pub fn without_ignored(source: &PackageSource) -> Result<PackageSource, Report> 
     let rules = barbless_template::IgnoreRules::parse(&barbless_yaml::decode_lossy(
         source.get(".helmignore").unwrap_or_default(),
     ));
-    let rules = rules.map_err(|why| Report::new("BadIgnoreFile", why).at(".helmignore"))?;
+    let rules = rules.map_err(|why| Report::new(Code::BadIgnoreFile.as_str(), why).at(".helmignore"))?;
     let is_read = |path: &str| match source.get(barbless_domain::package::MODULE_MANIFEST) {
         Some(_) => checkout::is_read_by_host(path),
         None => path.split('/').next().is_some_and(|first| READ_BY_HOST.contains(&first)),
@@ -163,7 +164,9 @@ impl TotalSize {
         self.used = self.used.saturating_add(bytes.len() as u64);
         if self.used > self.limit {
             let message = format!("with this file, all files together are larger than {} bytes", self.limit);
-            return Err(Report::new("FileTooLarge", message).at(place).hint("move large files out of the folder"));
+            return Err(Report::new(Code::FileTooLarge.as_str(), message)
+                .at(place)
+                .hint("move large files out of the folder"));
         }
         Ok(bytes)
     }
@@ -179,14 +182,15 @@ pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Res
     let exclusions = checkout::Exclusions::of(folder);
     let mut open: Vec<(PathBuf, String, usize)> = vec![(folder.to_owned(), path.to_owned(), 0)];
     while let Some((at, prefix, depth)) = open.pop() {
-        let failed =
-            |error: &std::io::Error| Report::new("PackageUnreadable", error.to_string()).at(at.display().to_string());
+        let failed = |error: &std::io::Error| {
+            Report::new(Code::PackageUnreadable.as_str(), error.to_string()).at(at.display().to_string())
+        };
         for entry in fs::read_dir(&at).map_err(|error| failed(&error))? {
             let entry = entry.map_err(|error| failed(&error))?;
             let path = entry.path();
             let place = path.display().to_string();
             let Some(name) = entry.file_name().to_str().map(str::to_owned) else {
-                return Err(Report::new("BadPath", "the name is not UTF-8").at(place));
+                return Err(Report::new(Code::BadPath.as_str(), "the name is not UTF-8").at(place));
             };
             let inner = if prefix.is_empty() { name.clone() } else { format!("{prefix}/{name}") };
             if is_hidden(&name) {
@@ -203,7 +207,7 @@ pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Res
                 }
                 if depth >= DEPTH {
                     return Err(Report::new(
-                        "PackageTooDeep",
+                        Code::PackageTooDeep.as_str(),
                         format!("folders are nested more than {DEPTH} levels deep"),
                     )
                     .at(place));
@@ -217,11 +221,14 @@ pub fn walk(folder: &Path, path: &str, mut visit: impl FnMut(&Path, &str) -> Res
                 if exclusions.skips_link(&inner) {
                     continue;
                 }
-                return Err(Report::new("PackageLink", "symlinks must point to a file inside the package")
-                    .at(place)
-                    .hint("replace the symlink with its target, or list it in .helmignore"));
+                return Err(Report::new(
+                    Code::PackageLink.as_str(),
+                    "symlinks must point to a file inside the package",
+                )
+                .at(place)
+                .hint("replace the symlink with its target, or list it in .helmignore"));
             } else {
-                return Err(Report::new("PackageOddFile", "neither a file nor a folder").at(place));
+                return Err(Report::new(Code::PackageOddFile.as_str(), "neither a file nor a folder").at(place));
             }
         }
     }
@@ -238,13 +245,13 @@ pub fn read_bounded(path: &Path, most: u64) -> Result<Vec<u8>, Report> {
             std::io::ErrorKind::NotFound => crate::report::Exit::NotFound,
             _ => crate::report::Exit::Failed,
         };
-        Report::new("FileUnreadable", error.to_string()).exit(exit)
+        Report::new(Code::FileUnreadable.as_str(), error.to_string()).exit(exit)
     };
     let file = fs::File::open(path).map_err(unreadable)?;
     let mut bytes = Vec::new();
     file.take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > most {
-        return Err(Report::new("FileTooLarge", format!("larger than {most} bytes")));
+        return Err(Report::new(Code::FileTooLarge.as_str(), format!("larger than {most} bytes")));
     }
     Ok(bytes)
 }

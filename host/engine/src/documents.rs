@@ -3,6 +3,7 @@
 //! Fields may be added, but never removed or renamed. Every field has a default, so a command can read the response of an
 //! older operator. `host/web/src/api/documents.ts` is generated from [`schemas`].
 
+use barbless_domain::reason::Code;
 use schemars::generate::SchemaSettings;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -53,7 +54,7 @@ impl Redacted {
 /// Reads a response.
 pub fn parse<T: DeserializeOwned>(response: &Value) -> Result<T, Report> {
     T::deserialize(response).map_err(|error| {
-        Report::new("BadAnswer", format!("the operator's response cannot be read: {error}"))
+        Report::new(Code::BadAnswer.as_str(), format!("the operator's response cannot be read: {error}"))
             .hint("use the operator's version of barbless")
     })
 }

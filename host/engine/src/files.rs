@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use barbless_domain::package::document::Document;
+use barbless_domain::reason::Code;
 
 use crate::report::{Exit, Report};
 
@@ -13,7 +14,7 @@ use crate::report::{Exit, Report};
 pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
     let (place, text) = (path.display().to_string(), read_text(path)?);
     barbless_yaml::from_str(&text, serde_saphyr::Options::default())
-        .map_err(|error| Report::new("BadYaml", error.to_string()).at(place))
+        .map_err(|error| Report::new(Code::BadYaml.as_str(), error.to_string()).at(place))
 }
 
 /// The same for a file that an argument names: what is wrong with its contents is wrong usage.
@@ -21,8 +22,8 @@ pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
 /// # Errors
 /// As [`read_document`].
 pub fn read_argument(path: &Path) -> Result<serde_json::Value, Report> {
-    read_document(path).map_err(|report| match report.code.as_str() {
-        "BadYaml" | "NotUtf8" => report.exit(Exit::Usage),
+    read_document(path).map_err(|report| match Code::parse(&report.code) {
+        Some(Code::BadYaml | Code::NotUtf8) => report.exit(Exit::Usage),
         _ => report,
     })
 }
@@ -38,5 +39,7 @@ pub fn read_text(path: &Path) -> Result<String, Report> {
     const BYTES: u64 = 4 * 1024 * 1024;
     let place = path.display().to_string();
     let bytes = crate::bundle::read_bounded(path, BYTES).map_err(|report| report.at(&place))?;
-    barbless_yaml::decode(&bytes).map(String::from).map_err(|error| Report::new("NotUtf8", error.to_string()).at(place))
+    barbless_yaml::decode(&bytes)
+        .map(String::from)
+        .map_err(|error| Report::new(Code::NotUtf8.as_str(), error.to_string()).at(place))
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use axum::http::Uri;
+use barbless_domain::reason::Code;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
 
@@ -48,7 +49,7 @@ pub(crate) fn parse_proxy(url: &str) -> Result<Uri, Report> {
     // The client lets a SOCKS proxy resolve names in any case.
     let url = url.strip_prefix("socks5h://").map_or_else(|| url.to_owned(), |rest| format!("socks5://{rest}"));
     url.parse().ok().filter(|it: &Uri| matches!(it.scheme_str(), Some("http" | "https" | "socks5"))).ok_or_else(|| {
-        Report::new("BadKubeconfig", "the proxy is not an http, https, socks5 or socks5h URL")
+        Report::new(Code::BadKubeconfig.as_str(), "the proxy is not an http, https, socks5 or socks5h URL")
             .hint("check proxy-url in the kubeconfig, and HTTPS_PROXY")
     })
 }

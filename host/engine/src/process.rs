@@ -1,6 +1,7 @@
 //! The async runtime, signals and blocking work.
 
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 
 use crate::report::Report;
 
@@ -25,7 +26,7 @@ pub fn runtime() -> Result<tokio::runtime::Runtime, Report> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(|error| Report::new("InternalError", format!("starting the runtime: {error}")))
+        .map_err(|error| Report::new(Code::InternalError.as_str(), format!("starting the runtime: {error}")))
 }
 
 /// Does work that waits for a disk or takes the processor for long.
@@ -37,5 +38,5 @@ pub async fn blocking<T: Send + 'static>(
 
 /// The failure of a task that panicked or was aborted.
 pub fn internal<T>(error: impl std::fmt::Display) -> Result<T, Failure> {
-    Err(Failure::new("InternalError", format!("reading a package: {error}")))
+    Err(Code::InternalError.failure(format!("reading a package: {error}")))
 }

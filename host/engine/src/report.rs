@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use barbless_domain::event::Failure;
 use barbless_domain::package::Problem;
-use barbless_domain::reason::ExitClass;
+use barbless_domain::reason::{Code, ExitClass};
 
 pub use barbless_domain::error::chain;
 
@@ -183,7 +183,7 @@ impl std::error::Error for Report {}
 /// otherwise each stands behind its own problem.
 pub fn failure_of(problems: &[Problem]) -> Failure {
     let first = problems.first();
-    let reason = first.map_or("InternalError", |problem| problem.reason.as_str());
+    let reason = first.map_or(Code::InternalError.as_str(), |problem| problem.reason.as_str());
     let common = first.and_then(|problem| problem.hint.clone());
     let shared = problems.iter().all(|problem| problem.hint == common);
     let lines: Vec<String> =

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use barbless_domain::reason::Code;
 use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
@@ -24,8 +25,9 @@ pub fn sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
 /// # Errors
 /// If the engine or the cache folder cannot be set up.
 pub fn sandbox_sharing(cache: Option<PathBuf>, resources: Resources) -> Result<Sandbox, Report> {
-    let program = std::env::current_exe()
-        .map_err(|error| Report::new("InternalError", format!("finding the path of this program: {error}")))?;
+    let program = std::env::current_exe().map_err(|error| {
+        Report::new(Code::InternalError.as_str(), format!("finding the path of this program: {error}"))
+    })?;
     new_sandbox(program, cache, resources)
 }
 
@@ -59,8 +61,10 @@ pub fn default_cache() -> Option<PathBuf> {
 pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Config, String), Report> {
     let kubeconfig = match path {
         Some(path) => Kubeconfig::read_from(path).map_err(|error| {
-            let missing =
-                || Report::new("BadKubeconfig", "there is no such file").hint("check the path of --kubeconfig");
+            let missing = || {
+                Report::new(Code::BadKubeconfig.as_str(), "there is no such file")
+                    .hint("check the path of --kubeconfig")
+            };
             let report = if path.exists() { bad_kubeconfig(&error) } else { missing().exit(Exit::NotFound) };
             report.at(path.display().to_string())
         }),
@@ -104,10 +108,13 @@ fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {
     // The parser's message quotes the surrounding lines, and so the credentials.
     if let Some(KubeconfigError::Parse(error)) = error.downcast_ref() {
         let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
-        return Report::new("BadKubeconfig", format!("the kubeconfig is malformed{}", place.unwrap_or_default()))
-            .hint("fix it, or pass another one with --kubeconfig");
+        return Report::new(
+            Code::BadKubeconfig.as_str(),
+            format!("the kubeconfig is malformed{}", place.unwrap_or_default()),
+        )
+        .hint("fix it, or pass another one with --kubeconfig");
     }
-    Report::of("BadKubeconfig", error).hint("pass a kubeconfig with --kubeconfig")
+    Report::of(Code::BadKubeconfig.as_str(), error).hint("pass a kubeconfig with --kubeconfig")
 }
 
 /// A client that asks a router, with a namespace for what names none.

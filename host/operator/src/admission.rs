@@ -15,6 +15,7 @@ use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Package, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Requirements;
 use barbless_domain::run::Instance;
 use barbless_domain::share::Sharing;
@@ -99,7 +100,7 @@ async fn answer(
             }
         }
         ("DELETE" | "CONNECT", ..) => Ok(Decision::default()),
-        _ => Err(Failure::new("BadReview", "the objects of the request do not match its operation")),
+        _ => Err(Code::BadReview.failure("the objects of the request do not match its operation")),
     };
     let decision = decided.unwrap_or_else(|failure| {
         let mut decision = Decision::default();
@@ -111,7 +112,8 @@ async fn answer(
     if !decision.violations.is_empty() {
         // Clients try again after 503; 400 is what kubectl prints as it is.
         let passes = decision.violations.iter().all(|it| it.failure.retry_after_ms.is_some());
-        let (code, reason) = if passes { (503, "ServiceUnavailable") } else { (400, "BadRequest") };
+        let (code, reason) =
+            if passes { (503, Code::ServiceUnavailable.as_str()) } else { (400, Code::BadRequest.as_str()) };
         response["status"] = json!({"code": code, "reason": reason, "message": printable(&decision.message(), true)});
         let reasons: Vec<_> = decision.violations.iter().map(|it| &it.failure.reason).collect();
         tracing::info!(uid, ?reasons, "a request is refused");
@@ -127,7 +129,7 @@ fn patience(query: &str) -> Duration {
 
 async fn by<T>(deadline: Instant, what: &str, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     timeout_at(deadline, work).await.unwrap_or_else(|_| {
-        let failure = Failure::new("AdmissionTimedOut", format!("{what} timed out")).hint("try again");
+        let failure = Code::AdmissionTimedOut.failure(format!("{what} timed out")).hint("try again");
         Err(Failure { retry_after_ms: Some(1000), ..failure })
     })
 }
@@ -182,7 +184,7 @@ impl Webhook {
         drop(outline);
         // A bad name is reported by the decision; the rest is checked all the same.
         let id = ApplicationId::new(namespace, name).or_else(|_| ApplicationId::new(namespace, "unnamed"));
-        let id = id.map_err(|bad| Failure::new("BadName", bad.to_string()))?;
+        let id = id.map_err(|bad| Code::BadName.failure(bad.to_string()))?;
         let (review, held) = self.parse(raw, deadline).await?;
         // Different texts can be the same settings: none and `{}`.
         if let Some(decision) = review.triage() {
@@ -328,7 +330,7 @@ impl Webhook {
                 prepared.map_err(|error| Failure::new(error.reason(), format!("{path}: {}", chain(&error))))?;
             match prepared.check_settings(&instance, settings).await.answer {
                 Ok(Verdict::Allow { warnings }) => decision.warnings.extend(warnings),
-                Ok(Verdict::Reject { reason }) => decision.refuse(SETTINGS, Failure::new("SettingsRejected", reason)),
+                Ok(Verdict::Reject { reason }) => decision.refuse(SETTINGS, Code::SettingsRejected.failure(reason)),
                 Err(error) => decision.refuse(
                     SETTINGS,
                     Failure::new(error.reason(), format!("{path}: {}", chain(&error))).hint(error.hint()),
@@ -353,7 +355,7 @@ impl Webhook {
             }
             Ok(compiled)
         });
-        task.await.map_err(|error| Failure::new("InternalError", format!("compiling: {error}")))?
+        task.await.map_err(|error| Code::InternalError.failure(format!("compiling: {error}")))?
     }
 }
 

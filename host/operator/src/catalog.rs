@@ -15,6 +15,7 @@ use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{Published, VersionId, metadata};
 use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::process::blocking;
 use futures::FutureExt as _;
@@ -234,7 +235,8 @@ impl Catalogue {
     async fn remote_of(&self, id: &VersionId) -> Result<Arc<Remote>, Failure> {
         let object = self.0.cluster.catalogue_object(Kind::Repository, id.repository()).await;
         let object = object.map_err(|error| api_failure(&error))?.ok_or_else(|| {
-            Failure::new("RepositoryNotFound", format!("there is no PackageRepository '{}'", id.repository()))
+            Code::RepositoryNotFound
+                .failure(format!("there is no PackageRepository '{}'", id.repository()))
                 .hint("`kubectl get packagerepositories` lists the valid names")
         })?;
         Ok(self.remote(self.with_credentials(Repository::of(&object)).await))

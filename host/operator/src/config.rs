@@ -10,6 +10,7 @@ use barbless_domain::module::folder::{Files, Folder};
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Backoff;
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::health::Assessor;
 use barbless_engine::report::{Report, failure_of};
@@ -67,11 +68,11 @@ impl Config {
         if let Some(folder) =
             args.packages.iter().find(|folder| !folder.is_dir() && !barbless_engine::bundle::chart::is_archive(folder))
         {
-            return Err(Report::new("PackageNotFound", "there is no such folder")
+            return Err(Report::new(Code::PackageNotFound.as_str(), "there is no such folder")
                 .at(folder.display().to_string())
                 .hint("pass a folder of packages to --packages"));
         }
-        let process = getrandom::u64().map_err(|error| Report::new("NoRandomness", error.to_string()))?;
+        let process = getrandom::u64().map_err(|error| Report::new(Code::NoRandomness.as_str(), error.to_string()))?;
         let process = format!("{process:016x}");
         let namespace = args.namespace.clone().unwrap_or_else(|| default_namespace.to_owned());
         Ok(Self {
@@ -102,9 +103,12 @@ impl Config {
 fn modules(args: &Operator, own_namespace: &str) -> Result<Arc<Modules>, Report> {
     let namespace = args.modules_namespace.clone().unwrap_or_else(|| format!("{own_namespace}-modules"));
     if namespace == own_namespace {
-        return Err(Report::new("BadModulesNamespace", "a Pod of a module could run as the operator there")
-            .at(format!("--modules-namespace {namespace}"))
-            .hint("give modules a namespace of their own"));
+        return Err(Report::new(
+            Code::BadModulesNamespace.as_str(),
+            "a Pod of a module could run as the operator there",
+        )
+        .at(format!("--modules-namespace {namespace}"))
+        .hint("give modules a namespace of their own"));
     }
     let (bundle, edition) = (args.bundle.clone(), args.edition.clone());
     let (folder, switches) = match &args.modules {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Fence};
+use barbless_domain::reason::Code;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::progress::Notices;
 use barbless_engine::reconciler::{Library, Registrar, Services};
@@ -100,7 +101,7 @@ impl Operator {
         let fleet = Fleet::new(configuration, surroundings::unlisted_modules(&cluster, &config).await);
         let runs = match &config.data_dir {
             Some(dir) => RunLog::open(dir).map_err(|error| {
-                Report::of("DataDirUnusable", &error).hint("give each operator a --data-dir of its own")
+                Report::of(Code::DataDirUnusable.as_str(), &error).hint("give each operator a --data-dir of its own")
             })?,
             None => RunLog::in_memory(),
         };
@@ -204,7 +205,7 @@ impl Operator {
 }
 
 fn broken() -> Report {
-    Report::new("InternalError", "an operator task stopped: this is a bug in Barbless")
+    Report::new(Code::InternalError.as_str(), "an operator task stopped: this is a bug in Barbless")
 }
 
 /// Waits for the leader's Lease, and does the leader's work until `stop`.

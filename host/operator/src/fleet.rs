@@ -11,6 +11,7 @@ use barbless_cluster::{MalformedApplication, SeenApplication};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::converge::Provided;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform, parse_version};
 use barbless_engine::reconciler::Handle;
 use tokio::sync::watch;
@@ -35,7 +36,7 @@ impl ObservedApplication {
         let mut conditions = seen.application.status.iter().flat_map(|it| &it.conditions);
         seen.desired.recorded.has_begun()
             && (seen.desired.deleting
-                || conditions.any(|it| it.kind == "Installed" && it.reason == "RequirementsUnmet"))
+                || conditions.any(|it| it.kind == "Installed" && it.reason == Code::RequirementsUnmet))
     }
 
     /// The version with which it meets the requirements of others.

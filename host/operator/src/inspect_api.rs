@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
+use barbless_domain::reason::Code;
 use barbless_engine::documents::Redacted;
 use barbless_engine::report::Report;
 use serde_json::json;
@@ -86,7 +87,7 @@ async fn handle(
                 .block_on(in_time(Box::pin(document(&shared, &query))))
                 .map(|document| Json(document).into_response())
         });
-        work.await.map_err(|error| Report::of("InternalError", &error))?
+        work.await.map_err(|error| Report::of(Code::InternalError.as_str(), &error))?
     };
     let response = answer.await.unwrap_or_else(|report| {
         let (status, document) = query::encode_error(report);
@@ -97,7 +98,7 @@ async fn handle(
 
 async fn in_time(work: impl Future<Output = Result<Redacted, Report>>) -> Result<Redacted, Report> {
     tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
-        Report::new("TimedOut", format!("the operator did not respond within {WORK_TIME:?}"))
+        Report::new(Code::TimedOut.as_str(), format!("the operator did not respond within {WORK_TIME:?}"))
             .hint("narrow the request, or check the API server")
     })?
 }

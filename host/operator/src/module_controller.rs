@@ -13,6 +13,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::module::Module;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
@@ -86,9 +87,9 @@ async fn take_stock(
         writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
     }
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
-    let removed =
-        Failure::new("ModuleRemoved", "the platform no longer has this module: its hooks and webhooks do not run")
-            .hint("it is purged when a converge has finished; see barbless queue list");
+    let removed = Code::ModuleRemoved
+        .failure("the platform no longer has this module: its hooks and webhooks do not run")
+        .hint("it is purged when a converge has finished; see barbless queue list");
     for module in cluster.modules().await? {
         if module.namespace == modules.namespace
             && set.graph.id(&module.name).is_none()

@@ -11,6 +11,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::module::origin::Origin;
 use barbless_domain::package::{Package, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::Folder;
 use barbless_engine::metrics::ModuleQueues;
 use barbless_engine::reconciler::Handle;
@@ -70,12 +71,13 @@ impl ModuleSet {
         let doubtful_defaults = folder.doubtful_defaults(directory.edition.as_deref(), &directory.switches);
         let (modules, packages): (Vec<_>, Vec<_>) = folder.modules.into_iter().unzip();
         let graph = Graph::new(modules).map_err(|cycle| {
-            Report::of("DependencyCycle", &cycle).hint("remove one of these requirements from its manifest")
+            Report::of(Code::DependencyCycle.as_str(), &cycle)
+                .hint("remove one of these requirements from its manifest")
         })?;
         let mut by_id = BTreeMap::new();
         for package in packages.into_iter().chain([folder.global]) {
             let id = ApplicationId::module(namespace, &package.manifest.name)
-                .map_err(|bad| Report::of("BadName", &bad).hint("use another --modules-namespace"))?;
+                .map_err(|bad| Report::of(Code::BadName.as_str(), &bad).hint("use another --modules-namespace"))?;
             by_id.extend(graph.id(id.name()).map(|module| (module, (id, package))));
         }
         let (origins, unavailable) = Default::default();

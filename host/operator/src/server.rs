@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, TrustStore};
+use barbless_domain::reason::Code;
 use barbless_domain::webhook::registration::{Endpoint, Origin};
 use barbless_engine::report::Report;
 use tokio::net::TcpListener;
@@ -58,11 +59,16 @@ impl Server {
         let always = [SERVER_NAME, "localhost", "127.0.0.1", "::1", &service].map(str::to_owned);
         let names: BTreeSet<String> = always.into_iter().chain(tls_san.iter().cloned()).collect();
         if let Some(name) = names.iter().find(|it| rustls::pki_types::ServerName::try_from(it.as_str()).is_err()) {
-            return Err(Report::new("BadName", format!("{name:?} is neither a host name nor an IP address"))
-                .hint("check --service-name and --tls-san"));
+            return Err(Report::new(
+                Code::BadName.as_str(),
+                format!("{name:?} is neither a host name nor an IP address"),
+            )
+            .hint("check --service-name and --tls-san"));
         }
         let taken = |error: std::io::Error| {
-            Report::of("ListenFailed", &error).at(address.to_string()).hint("use another address with --secure-listen")
+            Report::of(Code::ListenFailed.as_str(), &error)
+                .at(address.to_string())
+                .hint("use another address with --secure-listen")
         };
         let listener = TcpListener::bind(address).await.map_err(taken)?;
         let address = listener.local_addr().map_err(taken)?;
@@ -73,7 +79,8 @@ impl Server {
             .map_or(Origin::Service(service_name.clone()), |it| Origin::Url(format!("https://{it}")));
         let certificates = Arc::new(Certificates::new(store, names, namespace, origin));
         Box::pin(certificates.load()).await?;
-        let acceptor = tls::acceptor(certificates.clone()).map_err(|error| Report::of("InternalError", &error))?;
+        let acceptor =
+            tls::acceptor(certificates.clone()).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
         tracing::info!(%address, "serving HTTPS");
         Ok(Some(Self { listener, address, advertised: advertised.unwrap_or_default(), acceptor, certificates }))
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use barbless_domain::grant::Denial;
 use barbless_domain::limits::Limit;
+use barbless_domain::reason::Code;
 use barbless_domain::run::{LogLine, RunEnd};
 
 type Source = Box<dyn std::error::Error + Send + Sync>;
@@ -54,9 +55,9 @@ impl SandboxError {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Engine { .. } => "SandboxEngine",
-            Self::Ticker { .. } => "SandboxTicker",
-            Self::Cache { .. } => "SandboxCache",
+            Self::Engine { .. } => Code::SandboxEngine.as_str(),
+            Self::Ticker { .. } => Code::SandboxTicker.as_str(),
+            Self::Cache { .. } => Code::SandboxCache.as_str(),
         }
     }
 
@@ -195,23 +196,23 @@ impl LoadError {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Empty => "ComponentEmpty",
-            Self::NotWasm { .. } => "ComponentNotWasm",
-            Self::CoreModule => "ComponentIsCoreModule",
-            Self::Truncated { .. } => "ComponentTruncated",
-            Self::Malformed { .. } => "ComponentMalformed",
-            Self::TooLarge { .. } => "ComponentTooLarge",
-            Self::UnknownImport { .. } => "ComponentUnknownImport",
-            Self::NewerContract { .. } => "ComponentNewerContract",
-            Self::NoWorld { .. } => "ComponentMissingExport",
-            Self::WrongContract { .. } => "ComponentWrongContract",
-            Self::CompileTime { .. } => "ComponentCompileTime",
-            Self::CompilerDied { .. } => "ComponentCompilerDied",
-            Self::Compile { .. } => "ComponentNotCompiled",
-            Self::Compiler { .. } => "CompilerUnavailable",
-            Self::Describe { .. } => "ComponentDescribeFailed",
-            Self::BadDeclaration { .. } => "ComponentBadDeclaration",
-            Self::Engine { .. } => "ComponentNotLoaded",
+            Self::Empty => Code::ComponentEmpty.as_str(),
+            Self::NotWasm { .. } => Code::ComponentNotWasm.as_str(),
+            Self::CoreModule => Code::ComponentIsCoreModule.as_str(),
+            Self::Truncated { .. } => Code::ComponentTruncated.as_str(),
+            Self::Malformed { .. } => Code::ComponentMalformed.as_str(),
+            Self::TooLarge { .. } => Code::ComponentTooLarge.as_str(),
+            Self::UnknownImport { .. } => Code::ComponentUnknownImport.as_str(),
+            Self::NewerContract { .. } => Code::ComponentNewerContract.as_str(),
+            Self::NoWorld { .. } => Code::ComponentMissingExport.as_str(),
+            Self::WrongContract { .. } => Code::ComponentWrongContract.as_str(),
+            Self::CompileTime { .. } => Code::ComponentCompileTime.as_str(),
+            Self::CompilerDied { .. } => Code::ComponentCompilerDied.as_str(),
+            Self::Compile { .. } => Code::ComponentNotCompiled.as_str(),
+            Self::Compiler { .. } => Code::CompilerUnavailable.as_str(),
+            Self::Describe { .. } => Code::ComponentDescribeFailed.as_str(),
+            Self::BadDeclaration { .. } => Code::ComponentBadDeclaration.as_str(),
+            Self::Engine { .. } => Code::ComponentNotLoaded.as_str(),
         }
     }
 
@@ -294,8 +295,8 @@ impl PrepareError {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::NotGranted { .. } => "InterfaceNotGranted",
-            Self::Link { .. } => "ComponentNotLinked",
+            Self::NotGranted { .. } => Code::InterfaceNotGranted.as_str(),
+            Self::Link { .. } => Code::ComponentNotLinked.as_str(),
         }
     }
 
@@ -342,9 +343,9 @@ impl CallError {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::NotExported { .. } => "ComponentMissingExport",
+            Self::NotExported { .. } => Code::ComponentMissingExport.as_str(),
             Self::Ended { end, .. } => end.reason(),
-            Self::Refused { .. } => "GuestRefused",
+            Self::Refused { .. } => Code::GuestRefused.as_str(),
         }
     }
 

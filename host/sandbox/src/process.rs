@@ -4,6 +4,7 @@ use barbless_domain::declaration::v1::printed;
 use barbless_domain::grant::Interface;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::limits::HOOKS_PER_PACKAGE;
+use barbless_domain::reason::Code;
 use barbless_domain::run::{RunEnd, RunInput};
 use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentType, Instance, Lift, TypedFunc};
@@ -56,7 +57,7 @@ pub(crate) fn declarations(hooks: &[HookConfig]) -> Result<Vec<HookDeclaration>,
     for hook in hooks.iter().take(HOOKS_PER_PACKAGE + 1) {
         match printed::declaration(&hook.name, &hook.config) {
             Ok(declaration) => declarations.push(declaration),
-            Err(problems) if problems.iter().all(|it| it.reason == "NoBindings") => {
+            Err(problems) if problems.iter().all(|it| it.reason == Code::NoBindings) => {
                 tracing::warn!("hook '{}' has no binding and never runs", shown(&hook.name, 253));
             }
             Err(problems) => {
@@ -87,16 +88,16 @@ pub(crate) async fn run(
     };
     let index = (0..).zip(component.process_names()).find_map(|(index, name)| (*name == input.hook).then_some(index));
     let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == input.hook)) else {
-        return Ok(failed("HookNotFound", format!("the component has no hook '{}'", input.hook)));
+        return Ok(failed(Code::HookNotFound.as_str(), format!("the component has no hook '{}'", input.hook)));
     };
     let request = match Request::new(index, hook, input, store.data().limits.memory_bytes) {
         Ok(request) => request,
-        Err(why) => return Ok(failed("SnapshotNotSynchronised", why)),
+        Err(why) => return Ok(failed(Code::SnapshotNotSynchronised.as_str(), why)),
     };
     let function = instance.get_typed_func::<(Request,), (Response,)>(&mut *store, export)?;
     let (response,) = function.call_async(&mut *store, (request,)).await?;
     response.collect(store.data_mut(), input)?;
-    Ok(response.error.map_or(RunEnd::Ok, |message| failed("HookProgramFailed", message)))
+    Ok(response.error.map_or(RunEnd::Ok, |message| failed(Code::HookProgramFailed.as_str(), message)))
 }
 
 /// The key below which a module's hooks see its values. An application's values are the whole document.

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 
+use barbless_domain::reason::Code;
+
 /// Why a package could not be built. What is long (the output of the compiler) is in [`BuildError::detail`].
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
@@ -124,20 +126,24 @@ impl BuildError {
     /// A stable name in PascalCase.
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Read { .. } => "BuildInputUnreadable",
-            Self::NoPackageName { .. } => "HookManifestInvalid",
+            Self::Read { .. } => Code::BuildInputUnreadable.as_str(),
+            Self::NoPackageName { .. } => Code::HookManifestInvalid.as_str(),
             Self::NoToolchain { .. } | Self::Program { problem: ProgramProblem::ToolMissing(_), .. } => {
-                "GuestToolchainMissing"
+                Code::GuestToolchainMissing.as_str()
             }
-            Self::Spawn { .. } => "GuestToolchainBroken",
-            Self::Compile { .. } | Self::Program { problem: ProgramProblem::Failed, .. } => "HookDoesNotCompile",
-            Self::Program { problem: ProgramProblem::Unsupported, .. } => "HookUnsupported",
-            Self::TimedOut { .. } | Self::Program { problem: ProgramProblem::TimedOut, .. } => "HookBuildTimedOut",
-            Self::NoModule { .. } => "HookModuleMissing",
-            Self::TooLarge { .. } => "ComponentTooLarge",
-            Self::Encode { .. } => "ComponentEncodingFailed",
-            Self::NoHooks { .. } => "HooksMissing",
-            Self::Write { .. } => "BuildOutputUnwritable",
+            Self::Spawn { .. } => Code::GuestToolchainBroken.as_str(),
+            Self::Compile { .. } | Self::Program { problem: ProgramProblem::Failed, .. } => {
+                Code::HookDoesNotCompile.as_str()
+            }
+            Self::Program { problem: ProgramProblem::Unsupported, .. } => Code::HookUnsupported.as_str(),
+            Self::TimedOut { .. } | Self::Program { problem: ProgramProblem::TimedOut, .. } => {
+                Code::HookBuildTimedOut.as_str()
+            }
+            Self::NoModule { .. } => Code::HookModuleMissing.as_str(),
+            Self::TooLarge { .. } => Code::ComponentTooLarge.as_str(),
+            Self::Encode { .. } => Code::ComponentEncodingFailed.as_str(),
+            Self::NoHooks { .. } => Code::HooksMissing.as_str(),
+            Self::Write { .. } => Code::BuildOutputUnwritable.as_str(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! `barbless build`
 
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::report::{Exit, Report};
 
@@ -8,7 +9,8 @@ use crate::{build, local_package};
 
 pub(super) fn command(args: &crate::cli::Build) -> Result<Exit, Report> {
     if args.package.is_file() {
-        let report = Report::new("PackageNotFound", "this is a file").at(args.package.display().to_string());
+        let report =
+            Report::new(Code::PackageNotFound.as_str(), "this is a file").at(args.package.display().to_string());
         return Err(report.hint("pass the folder of the package"));
     }
     let options =

@@ -7,6 +7,7 @@
 use std::path::PathBuf;
 
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, AnnotationChange, Dump, List, Queue as QueueDocument};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::Recording;
@@ -161,7 +162,7 @@ pub(crate) async fn platform(kubeconfig: Option<PathBuf>, context: Option<String
         (Scope::of_module(ApplicationId::GLOBAL)?, Options { show_secrets: true, ..Options::default() });
     let dumps: Vec<Dump> = Session::open(&connection).await?.items(&Query { scope, view: View::Dump, options }).await?;
     let platform = dumps.into_iter().find_map(|it| it.platform);
-    platform.ok_or_else(|| Report::new("BadAnswer", "the operator is older than this command"))
+    platform.ok_or_else(|| Report::new(Code::BadAnswer.as_str(), "the operator is older than this command"))
 }
 
 fn no_cluster(report: Report) -> Report {
@@ -179,7 +180,7 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
     let (session, scope) = found.await.map_err(|report: Report| match args.connection.is_given() {
         true => report,
         // It may as well be a mistyped path.
-        false => Report::new("NoPackage", "there is no such file or folder")
+        false => Report::new(Code::NoPackage.as_str(), "there is no such file or folder")
             .at(args.package.display().to_string())
             .hint(format!("nor was an application of that name found: {}", report.message)),
     })?;

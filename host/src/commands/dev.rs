@@ -15,6 +15,7 @@ use barbless_domain::leftovers::Leftovers;
 use barbless_domain::operation::OperationResult;
 use barbless_domain::package::Manifest;
 use barbless_domain::pipeline::App;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::bundle::Folder;
@@ -118,7 +119,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let manifest = manifest(&args.package)?;
     refuse_module(&manifest, "it runs with the global hooks and the modules that it needs")?;
     if args.bundle.is_some() || args.edition.is_some() {
-        return Err(Report::new("BadArguments", "--bundle and --edition are for a platform"));
+        return Err(Report::new(Code::BadArguments.as_str(), "--bundle and --edition are for a platform"));
     }
     grants(args.grants.as_deref())?;
     barbless_engine::health::Assessor::load(&args.health)?;
@@ -155,7 +156,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         Some(listen) => {
             let serving = session.services.metrics.serve(listen).await;
             let (address, serving) = serving.map_err(|error| {
-                Report::of("ListenFailed", &error).hint("use another --metrics-listen address, or port 0")
+                Report::of(Code::ListenFailed.as_str(), &error).hint("use another --metrics-listen address, or port 0")
             })?;
             ui.heading(&format!("│  metrics: http://{address}/metrics and /metrics/hooks"));
             Some(serving)
@@ -172,7 +173,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         let result = tokio::select! {
             result = life => result,
             () = interrupted() => {
-                Err(Report::new("Interrupted", "stopped by the user"))
+                Err(Report::new(Code::Interrupted.as_str(), "stopped by the user"))
             }
         };
         ui.finish();
@@ -195,10 +196,9 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
 async fn serve(args: &Dev, kubeconfig: Option<&Path>, token: Option<&str>) -> Result<(DevCluster, Server), Report> {
     let devcluster = local_cluster::start(args.data_dir.as_deref(), true).await?;
     devcluster.skip_simulated_webhooks();
-    let server = devcluster
-        .serve(args.listen)
-        .await
-        .map_err(|error| Report::of("ListenFailed", &error).hint("use another --listen address, or port 0"))?;
+    let server = devcluster.serve(args.listen).await.map_err(|error| {
+        Report::of(Code::ListenFailed.as_str(), &error).hint("use another --listen address, or port 0")
+    })?;
     if let Some(path) = kubeconfig {
         local_cluster::write_kubeconfig(path, &server.kubeconfig(token))?;
     }
@@ -226,7 +226,7 @@ async fn start(
     let cache = args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
     let sandbox = setup::sandbox(cache)?.with_overrides(grants.limits(args.limits.overrides()));
     let runs = match runs_dir {
-        Some(dir) => RunLog::open(dir).map_err(|error| Report::of("DataDirUnusable", &error))?,
+        Some(dir) => RunLog::open(dir).map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?,
         None => RunLog::in_memory(),
     };
     // The cluster begins empty.
@@ -403,7 +403,7 @@ fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Su
             message.push_str(part);
         }
     }
-    Report::new("TimedOut", message).hint(if summary.tip.is_empty() {
+    Report::new(Code::TimedOut.as_str(), message).hint(if summary.tip.is_empty() {
         "increase --timeout".to_owned()
     } else {
         summary.tip
@@ -481,8 +481,11 @@ fn conclude(
     match leftovers {
         Err(report) => Err(report.clone()),
         Ok(leftovers) if leftovers.is_empty() => Ok(Exit::Ok),
-        Ok(leftovers) => Err(Report::new("LeftOver", format!("still in the cluster: {}", leftovers.join(", ")))
-            .hint("delete it in an afterDeleteHelm hook, or list its kind in orphanResources of openapi/values.yaml")),
+        Ok(leftovers) => {
+            Err(Report::new(Code::LeftOver.as_str(), format!("still in the cluster: {}", leftovers.join(", "))).hint(
+                "delete it in an afterDeleteHelm hook, or list its kind in orphanResources of openapi/values.yaml",
+            ))
+        }
     }
 }
 

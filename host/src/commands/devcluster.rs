@@ -1,5 +1,6 @@
 //! `barbless devcluster`: serves the development cluster for kubectl and other clients.
 
+use barbless_domain::reason::Code;
 use barbless_engine::process;
 use barbless_engine::report::{Exit, Report};
 
@@ -19,7 +20,8 @@ pub(crate) async fn command(args: &Devcluster) -> Result<Exit, Report> {
         false => devcluster.serve(args.listen()).await,
     };
     let server = serving.map_err(|error| {
-        Report::of("ListenFailed", &error).hint("use another --address or --port; port 0 picks a free port")
+        Report::of(Code::ListenFailed.as_str(), &error)
+            .hint("use another --address or --port; port 0 picks a free port")
     })?;
     if let Some(path) = &args.kubeconfig {
         let token = args.rbac.then(|| devcluster.admin_token());

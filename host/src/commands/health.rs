@@ -7,6 +7,7 @@ use barbless_cluster::Cluster;
 use barbless_domain::grant::Grant;
 use barbless_domain::health::{ApplicationHealth, ResourceHealth};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::format::MODULE;
 use barbless_engine::health::{Assessed, Assessor, Component, HealthChecks, files, summarize};
 use barbless_engine::report::{Exit, Report, printable};
@@ -54,8 +55,12 @@ async fn prepare(args: &cli::Health) -> Result<Vec<(String, Prepared)>, Report> 
         let component = sandbox.load(bytes).await;
         let component = component.map_err(|error| Report::of(error.reason(), &error).at(&place).hint(error.hint()))?;
         if !component.has(World::AssessHealth) {
-            return Err(files::malformed("NotExported", path, "the component does not export assess-health")
-                .hint("mark a function with #[assess_health]"));
+            return Err(files::malformed(
+                Code::NotExported.as_str(),
+                path,
+                "the component does not export assess-health",
+            )
+            .hint("mark a function with #[assess_health]"));
         }
         let prepared = sandbox.prepare(&component, &id, &Grant::with(Vec::new()));
         let prepared = prepared.map_err(|error| Report::of(error.reason(), &error).at(&place).hint(error.hint()))?;
@@ -96,7 +101,7 @@ fn objects(path: &Path) -> Result<Vec<Value>, Report> {
         }
     }
     if is_blank || objects.iter().any(|it| !it["apiVersion"].is_string() || !it["kind"].is_string()) {
-        return Err(files::malformed("BadManifest", path, "expected objects with apiVersion and kind")
+        return Err(files::malformed(Code::BadManifest.as_str(), path, "expected objects with apiVersion and kind")
             .hint("pass the output of `kubectl get -o yaml`"));
     }
     Ok(objects)
@@ -114,15 +119,16 @@ async fn of_application(
         _ => {
             let default = args.namespace.as_deref().unwrap_or(client.default_namespace());
             let (namespace, name) = name.split_once(['/', '.']).unwrap_or((default, name));
-            Scope::One(ApplicationId::new(namespace, name).map_err(|error| Report::of("BadName", &error))?)
+            Scope::One(ApplicationId::new(namespace, name).map_err(|error| Report::of(Code::BadName.as_str(), &error))?)
         }
     };
     let cluster = Cluster::new(client);
     let object = status::application(&cluster, &scope).await?;
     let id = status::identity(&scope, &object)?;
     let absent = |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint);
-    let not_installed =
-        || absent("NotAssessed", "the application has no health now", "status.summary says what it waits for");
+    let not_installed = || {
+        absent(Code::NotAssessed.as_str(), "the application has no health now", "status.summary says what it waits for")
+    };
     if components.is_empty() && args.checks == HealthChecks::default() {
         return serde_json::from_value(object["status"]["health"].clone()).map_err(|_| not_installed());
     }

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use barbless_domain::module::values_key;
 use barbless_domain::package::{MANIFEST, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{self, Exit, Report};
 use include_dir::{Dir, DirEntry, include_dir};
@@ -19,7 +20,7 @@ type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 pub(super) fn command(args: &New) -> Result<Exit, Report> {
     let shown = args.folder.display().to_string();
-    let refuse = |why: &str| Report::new("BadArguments", why).at(&shown);
+    let refuse = |why: &str| Report::new(Code::BadArguments.as_str(), why).at(&shown);
     if args.folder.symlink_metadata().is_ok() && !args.folder.read_dir().is_ok_and(|mut it| it.next().is_none()) {
         return Err(refuse("it already exists").hint("choose another name"));
     }
@@ -31,7 +32,8 @@ pub(super) fn command(args: &New) -> Result<Exit, Report> {
     for (path, bytes) in files {
         let path = args.folder.join(path);
         let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(&path, bytes));
-        written.map_err(|error| Report::of("BuildOutputUnwritable", &error).at(path.display().to_string()))?;
+        written
+            .map_err(|error| Report::of(Code::BuildOutputUnwritable.as_str(), &error).at(path.display().to_string()))?;
     }
     let mut steps = Vec::new();
     let tidy = || Command::new("go").args(["mod", "tidy"]).current_dir(args.folder.join("hooks/go")).status();
@@ -54,7 +56,8 @@ fn files(args: &New, name: &str) -> Result<Files, Report> {
         version = crate::local_package::manifest(chart)?.version.to_string();
         let source = bundle::read_application(chart)?;
         if !source.is_bare_chart() {
-            let report = Report::new("BadArguments", "--from-chart needs a Helm chart without a package manifest");
+            let report =
+                Report::new(Code::BadArguments.as_str(), "--from-chart needs a Helm chart without a package manifest");
             return Err(report.at(chart.display().to_string()));
         }
         files.extend(source.iter().map(|(path, bytes)| (path.into(), bytes.to_vec())));

@@ -11,6 +11,7 @@ use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
 use barbless_domain::module::folder::Folder;
 use barbless_domain::package::{Package, PackageSource, PackageType};
+use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report, failure_of};
 use barbless_operator::catalog::image::{DOCUMENT_BYTES, Image, Part, digest};
@@ -161,7 +162,7 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
         metadata::describe(&package, files.get(metadata::CHANGELOG))?;
     } else {
         if expected.is_none() && id.tag() == "v0.0.0" {
-            return Err(Failure::new("BadVersion", "the module has no version").hint("set `version` in its manifest"));
+            return Err(Code::BadVersion.failure("the module has no version").hint("set `version` in its manifest"));
         }
         id = expected.cloned().unwrap_or(id);
         let loaded = Folder::load_module(id.package(), id.version(), files.clone(), &PackageSource::new(), "", None);
@@ -194,5 +195,5 @@ fn tell(prefix: &str, Bundle { id, image, signatures, .. }: &Bundle) -> Result<(
 }
 
 fn usage(message: &str) -> Report {
-    Report::new("BadArgument", message)
+    Report::new(Code::BadArgument.as_str(), message)
 }

@@ -11,6 +11,7 @@ use barbless_domain::grant::needs;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
+use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{AutoGrant, Findings, Grants, Instance, Purpose, Services, survey};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
@@ -66,7 +67,8 @@ fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
 /// What the package needs beyond a grant, and the warnings of loading and rendering it.
 pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants: &Grants) -> Result<Findings, Report> {
     let config = Config { controllers: false, ..Config::default() };
-    let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
+    let devcluster =
+        DevCluster::start(config).await.map_err(|error| Report::of(Code::DevClusterFailed.as_str(), &error))?;
     let needs = Box::pin(missing(args, manifest, grants, Cluster::new(local_cluster::client_of(&devcluster)))).await;
     devcluster.stop().await;
     needs

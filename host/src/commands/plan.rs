@@ -12,6 +12,7 @@ use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::{Rule, Settlement};
 use barbless_domain::release::upgrade_needed;
 use barbless_domain::request::FIELD_CONFLICTS;
@@ -95,7 +96,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args))).await;
     let document = planned.unwrap_or_else(|_| {
         let message = format!("planning did not finish within {:?}", args.timeout);
-        Err(Report::new("TimedOut", message).hint("increase --timeout"))
+        Err(Report::new(Code::TimedOut.as_str(), message).hint("increase --timeout"))
     })?;
     output::document(args.output, &document, || text::print(&document, coloured()))?;
     match document.problems.first() {
@@ -197,7 +198,7 @@ async fn foresee_with(
     if rehearsal.planned.is_none() && rehearsal.runs.is_empty() {
         let mut failure = rehearsal.failure.take();
         failure.iter_mut().filter(|_| !wish.show_secrets).for_each(|failure| redactor.redact_failure(failure));
-        return Err(failure.unwrap_or_else(|| Failure::new("InternalError", "planning produced no result")).into());
+        return Err(failure.unwrap_or_else(|| Code::InternalError.failure("planning produced no result")).into());
     }
     let foreseen = match &rehearsal.planned {
         Some(planned) => {
@@ -373,7 +374,7 @@ impl Writer {
                         .map(|it| format!("field {} belongs to manager {:?}", it.field, it.manager))
                         .collect();
                     problems.push(ProblemPart {
-                        reason: "FieldConflict".to_owned(),
+                        reason: Code::FieldConflict.as_str().to_owned(),
                         message: format!("{}: {}", object.target, fields.join(", ")),
                         hint: Some(format!(
                             "leave the fields to it with annotation {} on the object, or take them with annotation {} \

@@ -14,6 +14,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, Package};
 use barbless_domain::queue::Time;
+use barbless_domain::reason::Code;
 use barbless_domain::values::{self, GLOBAL, Patches};
 use barbless_engine::bundle::{chart, chart_files, platform};
 use barbless_engine::process;
@@ -56,7 +57,7 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
         only: &args.show_only,
     };
     let text = rendered.helm_template(&shown).map_err(|message| {
-        Report::new("TemplateNotFound", message).hint(
+        Report::new(Code::TemplateNotFound.as_str(), message).hint(
             "use the path relative to the chart, such as templates/web.yaml; templates with no output cannot be \
                  selected",
         )
@@ -76,7 +77,7 @@ fn application(args: &Render) -> Result<Option<&str>, Report> {
     }
     id.map(Some).ok_or_else(|| {
         Report::new(
-            "BadArguments",
+            Code::BadArguments.as_str(),
             "cluster flags require NAMESPACE/NAME and cannot be combined with local rendering flags",
         )
         .hint("to see what other settings would do in a cluster, use barbless plan")
@@ -102,9 +103,11 @@ fn kind(path: &Path) -> Result<Kind, Report> {
         return Ok(Kind::Package);
     }
     if !path.exists() {
-        return Err(Report::new("NoPackage", "there is no such file or folder").at(path.display().to_string()));
+        return Err(
+            Report::new(Code::NoPackage.as_str(), "there is no such file or folder").at(path.display().to_string())
+        );
     }
-    Err(Report::new("NoPackage", "there is neither package.yaml nor Chart.yaml")
+    Err(Report::new(Code::NoPackage.as_str(), "there is neither package.yaml nor Chart.yaml")
         .at(path.display().to_string())
         .hint("pass the folder of a package or of a Helm chart, or a packed chart (.tgz)"))
 }
@@ -162,7 +165,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
 fn chart(args: &Render) -> Result<template::Rendered, Report> {
     let name = args.name.clone().unwrap_or_else(|| RELEASE.to_owned());
     if !template::is_release_name(&name) {
-        return Err(Report::new("BadName", format!("'{name}' is not a valid release name"))
+        return Err(Report::new(Code::BadName.as_str(), format!("'{name}' is not a valid release name"))
             .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last"));
     }
     let files = chart_files::read(&args.package, chart_files::Selection::Helm)?;
@@ -221,13 +224,13 @@ fn clock() -> Result<i64, Report> {
     let seconds = text.to_str().and_then(|text| text.trim().parse::<i64>().ok());
     seconds
         .and_then(|seconds| seconds.checked_mul(1_000))
-        .ok_or_else(|| Report::new("BadTime", format!("{VARIABLE} is not a number of seconds since 1970")))
+        .ok_or_else(|| Report::new(Code::BadTime.as_str(), format!("{VARIABLE} is not a number of seconds since 1970")))
 }
 
 fn fresh() -> Result<([u8; 32], i64), Report> {
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(|error| {
-        Report::new("NoRandomness", format!("the system's random number generator failed: {error}"))
+        Report::new(Code::NoRandomness.as_str(), format!("the system's random number generator failed: {error}"))
     })?;
     Ok((seed, i64::try_from(reconciler::now().0).unwrap_or(i64::MAX)))
 }

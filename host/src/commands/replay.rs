@@ -12,6 +12,7 @@ use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::LimitOverrides;
+use barbless_domain::reason::Code;
 use barbless_domain::run::{RunEnd, RunInput, RunOutcome, RunRecord};
 use barbless_engine::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use barbless_engine::report::{Exit, Report};
@@ -87,8 +88,11 @@ impl Repeated {
         let id = recording.record.id;
         let input = Arc::new(recording.input().ok_or_else(|| Recording::not_kept(id))?);
         let bytes = recording.component().ok_or_else(|| {
-            Report::new("ComponentNotKept", format!("the component {} is not kept", recording.record.component))
-                .hint("run barbless replay with --package")
+            Report::new(
+                Code::ComponentNotKept.as_str(),
+                format!("the component {} is not kept", recording.record.component),
+            )
+            .hint("run barbless replay with --package")
         })?;
         let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(recording.limits.clone());
         let words = format!("the component of run {id}");
@@ -138,7 +142,7 @@ fn require_result(record: &RunRecord) -> Result<(), Report> {
         RunEnd::HostFault { .. } => "never started",
         _ => return Ok(()),
     };
-    Err(Report::new("NothingToCompare", format!("run {} {why}, so it has no result", record.id))
+    Err(Report::new(Code::NothingToCompare.as_str(), format!("run {} {why}, so it has no result", record.id))
         .hint("replay another run of the hook, or save it as a test case: --save-fixture FILE"))
 }
 
@@ -162,7 +166,8 @@ fn component(args: &Replay, kept: Option<Vec<u8>>, record: &RunRecord) -> Result
         Some(_) => "the components of the package have changed since; compare with one of them: --component NEW.wasm",
         None => "pass the package folder with --package, or another component with --component",
     };
-    Err(Report::new("ComponentNotKept", format!("the component {} is not kept", record.component)).hint(hint))
+    Err(Report::new(Code::ComponentNotKept.as_str(), format!("the component {} is not kept", record.component))
+        .hint(hint))
 }
 
 fn component_in(package: &Path, digest: &str) -> Result<Option<Vec<u8>>, Report> {
@@ -190,14 +195,14 @@ async fn run(
     let component = load(sandbox, bytes, words).await?;
     let Some(declaration) = component.hooks().iter().find(|hook| hook.name == input.hook) else {
         let names: Vec<&str> = component.hooks().iter().map(|hook| hook.name.as_str()).collect();
-        return Err(Report::new("HookNotFound", format!("there is no hook '{}'", input.hook))
+        return Err(Report::new(Code::HookNotFound.as_str(), format!("there is no hook '{}'", input.hook))
             .at(words)
             .hint(format!("its hooks are: {}", names.join(", "))));
     };
     let instance = &input.instance;
     let identify = if instance.is_module { ApplicationId::module } else { ApplicationId::new };
     let id = identify(&instance.namespace, &instance.name)
-        .map_err(|error| Report::new("BadName", error.to_string()).exit(Exit::Failed))?;
+        .map_err(|error| Report::new(Code::BadName.as_str(), error.to_string()).exit(Exit::Failed))?;
     // A component that lacks an interface does not run at all, so a recorded run had what it imports. Nothing is carried
     // out, so nothing is to be allowed.
     let prepared = sandbox

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use barbless_domain::reason::Code;
 use barbless_domain::run::RunRecord;
 use barbless_engine::documents::{List, LogEntry, Redacted, Run, RunSummary, parse};
 use barbless_engine::report::{Exit, Report, printable};
@@ -41,7 +42,8 @@ impl Wanted<'_> {
             true => "no runs are recorded yet".to_owned(),
             false => format!("there are runs of {}", some_of(names)),
         };
-        Err(Report::new("RunsNotFound", format!("there is no record of a run of '{application}'")).hint(hint))
+        Err(Report::new(Code::RunsNotFound.as_str(), format!("there is no record of a run of '{application}'"))
+            .hint(hint))
     }
 
     fn has(&self, record: &RunRecord) -> bool {
@@ -71,13 +73,13 @@ pub(crate) fn open(data_dir: &Path) -> Result<Archive, Report> {
 /// An error of the records, for the user.
 pub(crate) fn report(error: &RunsError) -> Report {
     match error {
-        RunsError::Missing { .. } => Report::of("RunsNotFound", error)
+        RunsError::Missing { .. } => Report::of(Code::RunsNotFound.as_str(), error)
             .hint("pass the folder in which barbless dev stores its records: barbless dev PACKAGE --data-dir DIR"),
-        RunsError::Damaged { .. } => Report::of("RunsDamaged", error)
+        RunsError::Damaged { .. } => Report::of(Code::RunsDamaged.as_str(), error)
             .hint("barbless dev moves a corrupt file aside and starts a new one; copies of it may still be read"),
-        RunsError::Open { .. } => Report::of("DataDirUnusable", error)
+        RunsError::Open { .. } => Report::of(Code::DataDirUnusable.as_str(), error)
             .hint("check that this user can read the folder, and that no other program is using the file"),
-        _ => Report::of("DataDirUnusable", error),
+        _ => Report::of(Code::DataDirUnusable.as_str(), error),
     }
 }
 
@@ -92,7 +94,7 @@ pub(crate) fn find(archive: &Archive, run: u64) -> Result<RunRecord, Report> {
         _ => "no runs are recorded yet".to_owned(),
     };
     records.into_iter().find(|record| record.id == run).ok_or_else(|| {
-        Report::new("RunNotFound", format!("there is no record of run {run}"))
+        Report::new(Code::RunNotFound.as_str(), format!("there is no record of run {run}"))
             .hint(format!("{range}; barbless runs lists them"))
     })
 }

@@ -14,6 +14,7 @@ use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, Problem};
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::{self, Folder, TESTS_FOLDER};
 use barbless_engine::reconciler::{Grants, HookTestResult, HookTestRunner, Instance, Services};
@@ -85,7 +86,7 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
                 "write some, or create one from a run: barbless replay RUN --save-fixture FILE",
             ),
         };
-        return Err(Report::new("NoTests", message).at(folder).hint(hint));
+        return Err(Report::new(Code::NoTests.as_str(), message).at(folder).hint(hint));
     }
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;
@@ -98,8 +99,9 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
         update(&files, &mut ran)?;
     }
     if let Some(path) = &args.junit {
-        std::fs::write(path, junit::report(&bench.manifest.name, &ran))
-            .map_err(|error| Report::new("FileUnwritable", error.to_string()).at(path.display().to_string()))?;
+        std::fs::write(path, junit::report(&bench.manifest.name, &ran)).map_err(|error| {
+            Report::new(Code::FileUnwritable.as_str(), error.to_string()).at(path.display().to_string())
+        })?;
     }
     output::print(&printed(&ran, args.output)?)?;
     Ok(if ran.iter().all(|one| one.mismatches.is_empty()) { Exit::Ok } else { Exit::ChecksFailed })
@@ -109,7 +111,7 @@ fn read_text(path: &Path) -> Result<String, Report> {
     let place = path.display().to_string();
     let bytes = bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(place.clone()).exit(Exit::Usage))?;
     let text = barbless_yaml::decode(&bytes).map(String::from);
-    text.map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
+    text.map_err(|error| Report::new(Code::NotUtf8.as_str(), error.to_string()).at(place).exit(Exit::Usage))
 }
 
 /// Reads all files of cases, in the order of their names.
@@ -120,8 +122,9 @@ fn files(package: &Path) -> Result<Vec<File>, Report> {
         local_package::manifest(package)?;
         return Ok(Vec::new());
     }
-    let failed =
-        |error: std::io::Error| Report::new("FileUnreadable", error.to_string()).at(folder.display().to_string());
+    let failed = |error: std::io::Error| {
+        Report::new(Code::FileUnreadable.as_str(), error.to_string()).at(folder.display().to_string())
+    };
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(&folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
@@ -169,7 +172,8 @@ impl Bench {
     async fn open(args: &Test, manifest: Manifest, grants: Grants) -> Result<Self, Report> {
         // Only kinds and their scopes are asked of it.
         let config = Config { controllers: false, ..Config::default() };
-        let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
+        let devcluster =
+            DevCluster::start(config).await.map_err(|error| Report::of(Code::DevClusterFailed.as_str(), &error))?;
         let cluster = Cluster::new(local_cluster::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
         let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));

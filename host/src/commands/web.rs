@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
+use barbless_domain::reason::Code;
 use barbless_engine::process::interrupted;
 use barbless_engine::report::{Exit, Report};
 use tokio::net::TcpListener;
@@ -46,14 +47,17 @@ pub(crate) struct Endpoint {
 /// `flag` is named in errors.
 pub(crate) async fn listen(address: SocketAddr, flag: &str) -> Result<Endpoint, Report> {
     if !address.ip().is_loopback() {
-        return Err(Report::new("BadArguments", format!("{} is not a loopback address", address.ip())).at(flag).hint(
-            "the web UI acts with your credentials and has no TLS; use 127.0.0.1, and ssh -L to reach it remotely",
-        ));
+        return Err(Report::new(Code::BadArguments.as_str(), format!("{} is not a loopback address", address.ip()))
+            .at(flag)
+            .hint(
+                "the web UI acts with your credentials and has no TLS; use 127.0.0.1, and ssh -L to reach it remotely",
+            ));
     }
-    let failed = |error| Report::of("ListenFailed", &error).hint(format!("use another {flag} address, or port 0"));
+    let failed =
+        |error| Report::of(Code::ListenFailed.as_str(), &error).hint(format!("use another {flag} address, or port 0"));
     let listener = TcpListener::bind(address).await.map_err(failed)?;
     let mut token = [0; 24];
-    getrandom::fill(&mut token).map_err(|error| Report::new("InternalError", error.to_string()))?;
+    getrandom::fill(&mut token).map_err(|error| Report::new(Code::InternalError.as_str(), error.to_string()))?;
     let token = hex::encode(token);
     let url = format!("http://{}/#token={token}", listener.local_addr().map_err(failed)?);
     Ok(Endpoint { listener, token, url })

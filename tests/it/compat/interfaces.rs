@@ -57,7 +57,9 @@ fn reason_codes_are_still_defined() {
     let source = source(&root().join("host"));
     let literals: BTreeSet<&str> = source.split('"').collect();
     let mut missing = lines("reasons.txt");
-    missing.retain(|reason| !literals.contains(reason.as_str()));
+    missing.retain(|reason| {
+        !literals.contains(reason.as_str()) && barbless_domain::reason::Reason::find(reason).is_none()
+    });
     assert!(missing.is_empty(), "{missing:?}");
 }
 

@@ -3,6 +3,7 @@
 //! This crate knows no evaluator; whoever calls brings one, and it bounds time and memory. What came out is bounded here
 //! like the result of any other patch, and goes through the same checks.
 
+use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -38,12 +39,12 @@ pub(super) async fn patch(jq: &dyn Jq, program: &str, object: &Value) -> Result<
     let count = outputs.len();
     let (Some(mut patched), None) = (outputs.pop(), outputs.pop()) else {
         return Err(unfit(
-            "BadPatch",
+            Code::BadPatch.as_str(),
             format_args!("the jq program produced {count} outputs; a patch needs exactly one"),
         ));
     };
     if !patched.is_object() {
-        return Err(unfit("BadPatch", "the output of the jq program is not an object"));
+        return Err(unfit(Code::BadPatch.as_str(), "the output of the jq program is not an object"));
     }
     check_depth(&patched)?;
     check_size(&patched)?;

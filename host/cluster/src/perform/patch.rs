@@ -3,6 +3,7 @@
 use std::fmt;
 
 use barbless_domain::limits::JSON_PATCH_STEPS;
+use barbless_domain::reason::Code;
 use json_patch::PatchOperation;
 use serde_json::Value;
 
@@ -24,7 +25,7 @@ pub(super) fn unfit(reason: &'static str, why: impl fmt::Display) -> Unfit {
 /// Merges a merge patch (RFC 7396) into an object.
 pub(super) fn merge(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
     if !patch.is_object() {
-        return Err(unfit("BadPatch", "a merge patch must be a map"));
+        return Err(unfit(Code::BadPatch.as_str(), "a merge patch must be a map"));
     }
     check_depth(patch)?;
     json_patch::merge(&mut object, patch);
@@ -35,9 +36,12 @@ pub(super) fn merge(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
 /// Applies a JSON patch (RFC 6902) to an object.
 pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
     let json_patch::Patch(operations) = serde_json::from_value(patch.clone())
-        .map_err(|error| unfit("BadPatch", format_args!("invalid JSON patch: {error}")))?;
+        .map_err(|error| unfit(Code::BadPatch.as_str(), format_args!("invalid JSON patch: {error}")))?;
     if operations.len() > JSON_PATCH_STEPS {
-        return Err(unfit("PatchTooLarge", format_args!("more than {JSON_PATCH_STEPS} operations in one JSON patch")));
+        return Err(unfit(
+            Code::PatchTooLarge.as_str(),
+            format_args!("more than {JSON_PATCH_STEPS} operations in one JSON patch"),
+        ));
     }
     let mut copied = 0_usize;
     for (index, operation) in operations.iter().enumerate() {
@@ -52,7 +56,7 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
                 copied = copied.saturating_add(value.map_or(0, |value| bytes_of(value, JSON_PATCH_COPY_BYTES)));
                 if copied > JSON_PATCH_COPY_BYTES {
                     let why = format!("its copies add more than {JSON_PATCH_COPY_BYTES} bytes");
-                    return Err(unfit("PatchTooLarge", why));
+                    return Err(unfit(Code::PatchTooLarge.as_str(), why));
                 }
                 (Some(&it.path), value)
             }
@@ -61,16 +65,16 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
         if let (Some(path), Some(value)) = (path, arriving)
             && path.tokens().count().saturating_add(depth_of(value)) > OBJECT_DEPTH
         {
-            return Err(unfit("PatchTooLarge", format_args!("the result is deeper than {OBJECT_DEPTH}")));
+            return Err(unfit(Code::PatchTooLarge.as_str(), format_args!("the result is deeper than {OBJECT_DEPTH}")));
         }
         json_patch::patch(&mut object, std::slice::from_ref(operation)).map_err(|error| {
             let is_test = matches!(operation, PatchOperation::Test(_));
-            let reason = if is_test { "PatchTestFailed" } else { "PatchFailed" };
+            let reason = if is_test { Code::PatchTestFailed.as_str() } else { Code::PatchFailed.as_str() };
             unfit(reason, format_args!("operation {index} of the JSON patch: {}", error.kind))
         })?;
     }
     if !object.is_object() {
-        return Err(unfit("BadPatch", "the result is not an object"));
+        return Err(unfit(Code::BadPatch.as_str(), "the result is not an object"));
     }
     check_size(&object)?;
     Ok(object)
@@ -78,14 +82,17 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
 
 pub(super) fn check_depth(value: &Value) -> Result<(), Unfit> {
     if depth_of(value) > OBJECT_DEPTH {
-        return Err(unfit("PatchTooLarge", format_args!("the patch or its result is deeper than {OBJECT_DEPTH}")));
+        return Err(unfit(
+            Code::PatchTooLarge.as_str(),
+            format_args!("the patch or its result is deeper than {OBJECT_DEPTH}"),
+        ));
     }
     Ok(())
 }
 
 pub(super) fn check_size(object: &Value) -> Result<(), Unfit> {
     if bytes_of(object, OBJECT_BYTES) > OBJECT_BYTES {
-        return Err(unfit("PatchTooLarge", format_args!("the result has more than {OBJECT_BYTES} bytes")));
+        return Err(unfit(Code::PatchTooLarge.as_str(), format_args!("the result has more than {OBJECT_BYTES} bytes")));
     }
     Ok(())
 }

@@ -6,6 +6,7 @@
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::history::{Owner, Refusal, Revision};
 use barbless_domain::request::KEEP_SECRETS;
@@ -90,7 +91,7 @@ pub(super) fn check_not_copied(application: &ApplicationId, stored: &[Stored]) -
         action: "use",
         object: format!("the release records of {application}"),
         code: 409,
-        reason: "ReleaseOfOtherNamespace".to_owned(),
+        reason: Code::ReleaseOfOtherNamespace.as_str().to_owned(),
         message: format!(
             "they were copied from namespace '{origin}'. Restore the backup there, or run `kubectl delete secret -n {} -l {}` \
              and annotate the Application with {KEEP_SECRETS}=true",

@@ -10,6 +10,7 @@ use std::time::Duration;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 use barbless_domain::release::{Readiness, StepId};
 use futures::StreamExt;
 use futures::stream::{BoxStream, SelectAll};
@@ -323,7 +324,7 @@ impl<'a> Waiter<'a> {
             }
             WatchEvent::Failed { reason, message } => {
                 tracing::warn!(gvk = %watched.gvk, reason, message, "the readiness watch was interrupted");
-                let unserved = reason == "KindNotServed";
+                let unserved = reason == Code::KindNotServed;
                 let why = format!("it cannot be observed: {message} ({reason})");
                 self.waiting_in(watched)
                     .map(|(who, target)| match target.wanted.goal {

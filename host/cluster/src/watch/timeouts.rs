@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use barbless_domain::reason::Code;
 use http::{Request, Response};
 use kube::client::Body;
 
@@ -37,7 +38,7 @@ pub(crate) struct Unanswered {
 
 impl Unanswered {
     /// Stable reason in PascalCase.
-    pub(crate) const REASON: &'static str = "ApiTimedOut";
+    pub(crate) const REASON: &'static str = Code::ApiTimedOut.as_str();
 
     /// What an error is about in the end, if it is this.
     pub(crate) fn behind<'a>(mut error: &'a (dyn std::error::Error + 'static)) -> Option<&'a Self> {

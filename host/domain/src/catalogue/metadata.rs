@@ -8,6 +8,7 @@ use crate::limits::PUBLISHED_BYTES;
 use crate::package::chart::CHART;
 use crate::package::document::Document;
 use crate::package::{MANIFEST, Package, PackageSource, PackageType, SETTINGS_SCHEMA};
+use crate::reason::Code;
 
 /// What changed in a version: lists `features` and `fixes`.
 pub const CHANGELOG: &str = "changelog.yaml";
@@ -44,7 +45,7 @@ pub fn describe(package: &Package, changelog: Option<&[u8]>) -> Result<Value, Fa
     let status = json!({"packageMetadata": metadata, "packageSchemas": schemas});
     if status.to_string().len() > PUBLISHED_BYTES {
         let message = format!("manifest, changelog and schemas exceed {PUBLISHED_BYTES} bytes");
-        return Err(Failure::new("MetadataTooLarge", message).hint("shorten descriptions and examples"));
+        return Err(Code::MetadataTooLarge.failure(message).hint("shorten descriptions and examples"));
     }
     Ok(status)
 }
@@ -78,7 +79,7 @@ pub fn confirm(id: &VersionId, source: &PackageSource) -> Result<(), Failure> {
         Some(found) if found != *id => {
             let file = if source.is_chart() { CHART } else { MANIFEST };
             let message = format!("its {file} describes {} v{}", found.package(), found.version());
-            Err(Failure::new("BundleMismatch", message).hint("publish the bundle under its own name and version"))
+            Err(Code::BundleMismatch.failure(message).hint("publish the bundle under its own name and version"))
         }
         _ => Ok(()),
     }

@@ -14,6 +14,7 @@ use crate::event::Failure;
 use crate::grant::matches_glob;
 use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
 use crate::queue::Backoff;
+use crate::reason::Code;
 use crate::requirement::Constraint;
 
 /// A PackageRepository as it was seen.
@@ -107,7 +108,8 @@ impl Credentials {
 }
 
 fn bad_credentials(why: &str) -> Failure {
-    Failure::new("BadCredentials", format!("the Docker configuration {why}"))
+    Code::BadCredentials
+        .failure(format!("the Docker configuration {why}"))
         .hint(r#"it has the form {"auths": {"HOST": {"auth": "base64 of user:password"}}}"#)
 }
 
@@ -128,7 +130,8 @@ impl Access {
                 ca: String::new(),
                 credentials: None,
             }),
-            _ => Err(Failure::new("BadAddress", "the registry address is not HOST[:PORT]/PATH")
+            _ => Err(Code::BadAddress
+                .failure("the registry address is not HOST[:PORT]/PATH")
                 .hint("for example registry.example.com/packages: lower case, without scheme and tag")),
         }
     }
@@ -166,7 +169,8 @@ impl Repository {
         let interval = crate::schedule::go_duration(text(object, "/spec/scanInterval")).filter(|it| !it.is_zero());
         let charts = items(&object["spec"]["charts"]).enumerate().map(|(index, chart)| {
             let range = chart["versions"].as_str().map(Constraint::parse).transpose().map_err(|error| {
-                Failure::new("BadConstraint", format!("spec.charts[{index}].versions: {error}"))
+                Code::BadConstraint
+                    .failure(format!("spec.charts[{index}].versions: {error}"))
                     .hint("write a range such as '>=1.2 <2'")
             })?;
             Ok((text(chart, "/name").to_owned(), range))
@@ -195,7 +199,7 @@ impl Repository {
     pub fn with_secret(mut self, secret: Result<Option<Value>, Failure>) -> Self {
         let bad = |why: &str| {
             let name = self.credentials_from.as_deref().unwrap_or_default();
-            Failure::new("BadCredentials", format!("spec.registry.secretRef: Secret '{name}' {why}")).hint(
+            Code::BadCredentials.failure(format!("spec.registry.secretRef: Secret '{name}' {why}")).hint(
                 "create it in the operator's namespace, with `kubectl create secret docker-registry` or with the keys \
                  username and password",
             )

@@ -7,15 +7,16 @@ use serde_json::Value;
 use super::{items, text};
 use crate::event::Failure;
 use crate::grant::matches_glob;
+use crate::reason::Code;
 
 /// The condition of an Application or ApplicationPackageVersion whose repository requires signatures.
 pub const VERIFIED: &str = "Verified";
 /// The reason for a bundle without a signature.
-pub const SIGNATURE_MISSING: &str = "SignatureMissing";
+pub const SIGNATURE_MISSING: &str = Code::SignatureMissing.as_str();
 /// The reason for a bundle none of whose signatures is trusted.
-pub const SIGNATURE_INVALID: &str = "SignatureInvalid";
+pub const SIGNATURE_INVALID: &str = Code::SignatureInvalid.as_str();
 /// The reason for a `spec.verify` that cannot be used.
-pub const BAD_VERIFICATION: &str = "BadVerification";
+pub const BAD_VERIFICATION: &str = Code::BadVerification.as_str();
 /// The in-toto predicate of `cosign sign`. Other statements, such as a scan report, do not endorse an image.
 pub const SIGN_PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
 

@@ -9,11 +9,12 @@ use super::decision::{Decision, Verdict};
 use super::graph::Tier;
 use super::work::worker;
 use super::{ModuleId, Output, Phase, QueueId, Reason, Scheduler, Task};
-use crate::event::{Event, Failure};
+use crate::event::Event;
 use crate::hook::Stage;
 use crate::limits;
 use crate::pipeline::Order;
 use crate::queue::Position;
+use crate::reason::Code;
 
 impl Scheduler {
     /// The phase of the converge that is under way.
@@ -167,7 +168,8 @@ impl Scheduler {
         let why = unsettled.then(|| {
             let message =
                 format!("afterAll hooks changed the global values in {} converges in a row", self.repeats + 1);
-            Failure::new("ConvergeLoop", message)
+            Code::ConvergeLoop
+                .failure(message)
                 .hint("modules do not see the last change: make the hooks set the same values for the same cluster")
         });
         self.tell(ModuleId::GLOBAL, Event::Unsettled(why));

@@ -10,6 +10,7 @@ use crate::hook::Stage;
 use crate::limits;
 use crate::pipeline::{Order, Turn};
 use crate::queue::{Position, Ticket};
+use crate::reason::Code;
 
 /// The module whose turn a task is. `deciding` is the one that a decision is at.
 pub(super) fn worker(task: &Task, deciding: ModuleId) -> Option<ModuleId> {
@@ -234,7 +235,7 @@ impl Scheduler {
             }
             Answer::Requirements(reasons) => {
                 // It goes on holding up its dependants until they are decided anew.
-                self.end(queue, Err(Failure::new("ModuleNotEnabled", reasons.join("; "))));
+                self.end(queue, Err(Code::ModuleNotEnabled.failure(reasons.join("; "))));
                 self.request_converge(Reason::EnabledChanged);
             }
             _ if !module.ensured => module.ensured = true,

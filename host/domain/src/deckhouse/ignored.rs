@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::identity::ApplicationId;
 use crate::package::document::Document;
 use crate::package::{Package, PackageSource, PackageType, dotted};
+use crate::reason::Code;
 use crate::schema::Schema;
 use crate::status::StatusCondition;
 
@@ -116,12 +117,12 @@ pub fn conditions(package: &Package) -> Vec<StatusCondition> {
             false => "to port a script, see docs/authoring/migrating.md",
         };
         let message = format!("these hooks do not run because they are not WebAssembly components: {names} ({remedy})");
-        conditions.push(condition("HooksIgnored", "NotWebAssembly", message));
+        conditions.push(condition("HooksIgnored", Code::NotWebAssembly.as_str(), message));
     }
     if let Some(names) = listed(fields(package).iter().map(String::as_str)) {
         conditions.push(condition(
             "FieldsIgnored",
-            "FieldHasNoEffect",
+            Code::FieldHasNoEffect.as_str(),
             format!("these fields have no effect: {names}"),
         ));
     }

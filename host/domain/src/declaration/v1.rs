@@ -23,6 +23,7 @@ use crate::limits::{BINDINGS_PER_HOOK, HOOKS_PER_PACKAGE};
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader};
 use crate::package::{PackageSource, Problem, dotted, nearest};
+use crate::reason::Code;
 use crate::schedule::go_duration;
 
 /// Folder of the configurations in a package.
@@ -104,14 +105,15 @@ pub fn load(source: &PackageSource) -> (BTreeMap<String, Configuration>, Vec<Pro
     let count = source.below(FOLDER).count();
     if count > HOOKS_PER_PACKAGE {
         let message = format!("{count} files exceed the limit of {HOOKS_PER_PACKAGE}");
-        problems.push(Problem::new("TooManyHooks", FOLDER, "", message));
+        problems.push(Problem::new(Code::TooManyHooks.as_str(), FOLDER, "", message));
         return (configurations, problems);
     }
     for path in source.below(FOLDER) {
         let hook = path.strip_prefix(FOLDER).and_then(|rest| rest.strip_suffix(ENDING));
         let Some(hook) = hook.filter(|hook| !hook.is_empty()) else {
             let hint = format!("this folder holds one file per hook: {FOLDER}<hook>{ENDING}");
-            problems.push(Problem::new("BadPath", path, "", format!("does not end in '{ENDING}'")).hint(hint));
+            problems
+                .push(Problem::new(Code::BadPath.as_str(), path, "", format!("does not end in '{ENDING}'")).hint(hint));
             continue;
         };
         let Some(text) = source.text(path) else { continue };
@@ -167,7 +169,7 @@ fn unknown_hook(hook: &str, configuration: &Configuration, components: &[Compone
         }
     };
     let message = format!("no component of the package declares a hook '{}'", shown(hook));
-    Problem::new("UnknownHook", &configuration.file, "", message).hint(hint)
+    Problem::new(Code::UnknownHook.as_str(), &configuration.file, "", message).hint(hint)
 }
 
 struct Parser<'a> {
@@ -213,7 +215,7 @@ impl<'a> Parser<'a> {
         let root = At { pointer: String::new(), value: &document.value };
         if root.value.is_null() {
             let hint = Some("start the file with `configVersion: v1`");
-            self.report("MalformedYaml", "", "is empty", hint);
+            self.report(Code::MalformedYaml.as_str(), "", "is empty", hint);
             return None;
         }
         if root.value.is_object() && !self.version(&root) {
@@ -224,7 +226,7 @@ impl<'a> Parser<'a> {
         }
         if root.value.get(LEGACY).is_some() {
             let message = "is a key of the v0 format, which is not supported";
-            self.report("UnknownKey", &join("", LEGACY), message, Some("use `kubernetes`"));
+            self.report(Code::UnknownKey.as_str(), &join("", LEGACY), message, Some("use `kubernetes`"));
         }
         let rate_limit = self.member(&root, "settings").and_then(|node| self.settings(&node));
         let mut bindings = Vec::new();
@@ -238,7 +240,7 @@ impl<'a> Parser<'a> {
         let count = schedules.len().saturating_add(kubernetes.len()).saturating_add(bindings.len());
         if count > BINDINGS_PER_HOOK {
             let message = format!("{count} bindings exceed the limit of {BINDINGS_PER_HOOK}");
-            self.report("TooManyBindings", "", message, Some("split the hook"));
+            self.report(Code::TooManyBindings.as_str(), "", message, Some("split the hook"));
             return None;
         }
         let snapshots = self.names(&kubernetes, "kubernetes");
@@ -254,7 +256,7 @@ impl<'a> Parser<'a> {
         bindings.extend(self.webhooks(&root, &snapshots));
         if bindings.is_empty() && self.reader.problems.is_empty() {
             let hint = Some("bind it with onStartup, beforeHelm, afterHelm, schedule, kubernetes, …");
-            self.report("NoBindings", "", "the hook would never run: there is no binding", hint);
+            self.report(Code::NoBindings.as_str(), "", "the hook would never run: there is no binding", hint);
         }
         let (queue, allow_failure) = self.policies.first().cloned().unwrap_or((DEFAULT_QUEUE.to_owned(), false));
         let (namespaces, filters) = (std::mem::take(&mut self.namespaces), std::mem::take(&mut self.filters));
@@ -269,11 +271,11 @@ impl<'a> Parser<'a> {
             Some(Value::String(version)) if version == "v1" => true,
             Some(Value::String(version)) => {
                 let why = if version == "v0" { "the v0 format is not supported" } else { "there is no such version" };
-                self.report("BadVersion", "/configVersion", format!("'{}': {why}", shown(version)), hint);
+                self.report(Code::BadVersion.as_str(), "/configVersion", format!("'{}': {why}", shown(version)), hint);
                 false
             }
             Some(Value::Null) => {
-                self.report("MissingKey", "/configVersion", "the value is missing", hint);
+                self.report(Code::MissingKey.as_str(), "/configVersion", "the value is missing", hint);
                 true
             }
             Some(value) => {
@@ -282,7 +284,7 @@ impl<'a> Parser<'a> {
             }
             None => {
                 let message = "the key 'configVersion' is missing: that means the v0 format, which is not supported";
-                self.report("MissingKey", "", message, hint);
+                self.report(Code::MissingKey.as_str(), "", message, hint);
                 true
             }
         }
@@ -332,7 +334,7 @@ impl<'a> Parser<'a> {
         let order = self.whole(node)?;
         let narrow = i32::try_from(order).ok();
         if narrow.is_none() {
-            self.report("BadValue", &node.pointer, format!("{order} does not fit into 32 bits"), None);
+            self.report(Code::BadValue.as_str(), &node.pointer, format!("{order} does not fit into 32 bits"), None);
         }
         narrow
     }
@@ -344,7 +346,12 @@ impl<'a> Parser<'a> {
         }
         if node.value.get(PERIOD).is_some() {
             let message = format!("the key '{PERIOD}' is not known");
-            self.report("UnknownKey", &join(&node.pointer, PERIOD), message, Some("the key is 'executionMinInterval'"));
+            self.report(
+                Code::UnknownKey.as_str(),
+                &join(&node.pointer, PERIOD),
+                message,
+                Some("the key is 'executionMinInterval'"),
+            );
         }
         let interval = self.reader.required(node, "executionMinInterval");
         let burst = self.member(node, "executionBurst");
@@ -353,7 +360,7 @@ impl<'a> Parser<'a> {
             let Some(duration) = go_duration(text) else {
                 let message = format!("'{}' is not a valid duration", shown(text));
                 let hint = Some("for example 30s or 1m30s");
-                self.report("BadRateLimit", &interval.pointer, message, hint);
+                self.report(Code::BadRateLimit.as_str(), &interval.pointer, message, hint);
                 return None;
             };
             let ms = duration.as_nanos().div_ceil(1_000_000);
@@ -365,7 +372,7 @@ impl<'a> Parser<'a> {
                 // 0 is 1, as it is there.
                 let number = u64::try_from(number).ok().map(|number| u32::try_from(number.max(1)).unwrap_or(u32::MAX));
                 if number.is_none() {
-                    self.report("BadRateLimit", &burst.pointer, "must not be negative", None);
+                    self.report(Code::BadRateLimit.as_str(), &burst.pointer, "must not be negative", None);
                 }
                 Some((burst.pointer, number?))
             }),
@@ -382,7 +389,7 @@ impl<'a> Parser<'a> {
         let Some(node) = self.member(root, key) else { return Vec::new() };
         let items = self.reader.items(&node);
         if items.is_empty() && node.value.is_array() {
-            self.report("BadValue", &node.pointer, "must not be empty", Some("remove the key"));
+            self.report(Code::BadValue.as_str(), &node.pointer, "must not be empty", Some("remove the key"));
         }
         items
     }
@@ -403,7 +410,7 @@ impl<'a> Parser<'a> {
                     Some(name) => (format!("the name '{}' is taken by {place}", shown(name)), "names must be unique"),
                     None => (format!("has the same name as {place}: '{default}'"), "give it a `name` of its own"),
                 };
-                self.report("DuplicateBinding", &pointer, message, Some(hint));
+                self.report(Code::DuplicateBinding.as_str(), &pointer, message, Some(hint));
             } else {
                 first.insert(name, node);
             }
@@ -452,7 +459,7 @@ impl<'a> Parser<'a> {
             let before = self.reader.problems.len();
             includes = self.list_of_strings(&member);
             if includes.is_empty() && self.reader.problems.len() == before {
-                self.report("BadValue", &member.pointer, "must not be empty", Some("remove the key"));
+                self.report(Code::BadValue.as_str(), &member.pointer, "must not be empty", Some("remove the key"));
             }
             let snapshots: Vec<&str> = snapshots.iter().map(String::as_str).collect();
             self.checker().includes(&member.pointer, &includes, &snapshots);
@@ -475,7 +482,7 @@ impl<'a> Parser<'a> {
         let Some(period) = self.member(node, "periodSeconds") else { return Some(Binding::readiness(15)) };
         let seconds = u32::try_from(self.whole(&period)?).ok().filter(|it| (1..=3600).contains(it));
         if seconds.is_none() {
-            self.report("BadValue", &period.pointer, "must be between 1 and 3600", None);
+            self.report(Code::BadValue.as_str(), &period.pointer, "must be between 1 and 3600", None);
         }
         seconds.map(Binding::readiness)
     }

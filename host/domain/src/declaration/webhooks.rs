@@ -8,6 +8,7 @@ use crate::identity::dns_label;
 use crate::limits::{WEBHOOK_CONDITION_BYTES, WEBHOOK_CONDITIONS, WEBHOOK_RESOURCES, WEBHOOKS_PER_MODULE};
 use crate::package::Problem;
 use crate::package::reader::PROBLEMS_MAX;
+use crate::reason::Code;
 use crate::webhook::{AdmissionBinding, AdmissionRule, ConversionBinding};
 
 impl Hooks {
@@ -20,7 +21,7 @@ impl Hooks {
             let (kind, name) = hook.declaration.bindings.iter().find_map(|binding| binding.webhook())?;
             let message = format!("the {} webhook '{name}' is not available to applications", kind.as_str());
             Some(
-                problem("NotOffered", hook, message)
+                problem(Code::NotOffered.as_str(), hook, message)
                     .hint("webhooks act on the whole cluster: move the hook to a module"),
             )
         };
@@ -39,7 +40,11 @@ pub(super) fn clashes<'a>(hooks: impl Iterator<Item = &'a Hook>) -> Vec<Problem>
     for hook in hooks {
         let mut taken = |what: String, other: &str| {
             if problems.len() < PROBLEMS_MAX {
-                problems.push(problem("DuplicateBinding", hook, format!("hook '{}' has {what} already", shown(other))));
+                problems.push(problem(
+                    Code::DuplicateBinding.as_str(),
+                    hook,
+                    format!("hook '{}' has {what} already", shown(other)),
+                ));
             }
         };
         for (kind, binding) in hook.declaration.admissions() {
@@ -57,7 +62,7 @@ pub(super) fn clashes<'a>(hooks: impl Iterator<Item = &'a Hook>) -> Vec<Problem>
     }
     if names.len() > WEBHOOKS_PER_MODULE {
         let message = format!("{} admission webhooks exceed the limit of {WEBHOOKS_PER_MODULE}", names.len());
-        problems.push(Problem::new("TooManyBindings", "hooks", "", message));
+        problems.push(Problem::new(Code::TooManyBindings.as_str(), "hooks", "", message));
     }
     problems
 }
@@ -86,17 +91,22 @@ impl Checker<'_> {
         } = binding;
         if !subdomain(name) || name.split('.').count() < 3 {
             let message = format!("'{}' is not a DNS name with at least three labels", shown(name));
-            self.report("BadName", &self.field(path, "name"), message, Some("for example replicas.example.com"));
+            self.report(
+                Code::BadName.as_str(),
+                &self.field(path, "name"),
+                message,
+                Some("for example replicas.example.com"),
+            );
         }
         if !(1..=30).contains(timeout_seconds) {
-            self.report("BadValue", &self.field(path, "timeoutSeconds"), "must be between 1 and 30", None);
+            self.report(Code::BadValue.as_str(), &self.field(path, "timeoutSeconds"), "must be between 1 and 30", None);
         }
         let at = self.field(path, "rules");
         if rules.is_empty() {
-            self.report("BadRule", &at, "the webhook would never be called: it has no rule", None);
+            self.report(Code::BadRule.as_str(), &at, "the webhook would never be called: it has no rule", None);
         } else if binding.resources().nth(WEBHOOK_RESOURCES).is_some() {
             let message = format!("the rules name more than {WEBHOOK_RESOURCES} resources");
-            self.report("BadRule", &at, message, Some("split the webhook"));
+            self.report(Code::BadRule.as_str(), &at, message, Some("split the webhook"));
         }
         for (index, rule) in rules.iter().enumerate() {
             self.rule(&self.item(&at, index), rule);
@@ -114,11 +124,11 @@ impl Checker<'_> {
         let mut list = |key: &str, entries: &[String], good: &dyn Fn(&str) -> bool, hint: &str| {
             let path = self.field(path, key);
             if entries.is_empty() {
-                self.report("BadRule", &path, "must not be empty", Some(hint));
+                self.report(Code::BadRule.as_str(), &path, "must not be empty", Some(hint));
             } else if self.few(&path, entries.len())
                 && let Some(bad) = entries.iter().find(|entry| !good(entry))
             {
-                self.report("BadRule", &path, format!("'{}' is not allowed here", shown(bad)), Some(hint));
+                self.report(Code::BadRule.as_str(), &path, format!("'{}' is not allowed here", shown(bad)), Some(hint));
             }
         };
         list("apiGroups", api_groups, &|it| it.is_empty() || subdomain(it), "name each group; \"\" is the core group");
@@ -137,7 +147,12 @@ impl Checker<'_> {
 
     fn conditions(&mut self, path: &str, conditions: &[(String, String)]) {
         if conditions.len() > WEBHOOK_CONDITIONS {
-            return self.report("BadCondition", path, format!("there are more than {WEBHOOK_CONDITIONS}"), None);
+            return self.report(
+                Code::BadCondition.as_str(),
+                path,
+                format!("there are more than {WEBHOOK_CONDITIONS}"),
+                None,
+            );
         }
         let mut seen = BTreeSet::new();
         for (index, (name, expression)) in conditions.iter().enumerate() {
@@ -151,7 +166,7 @@ impl Checker<'_> {
                 continue;
             };
             self.report(
-                "BadCondition",
+                Code::BadCondition.as_str(),
                 &self.item(path, index),
                 format!("the condition '{}' {why}", shown(name)),
                 None,
@@ -164,17 +179,27 @@ impl Checker<'_> {
         self.name("conversion binding", &self.field(path, "name"), name);
         if !subdomain(crd_name) || crd_name.split('.').count() < 3 {
             let message = format!("'{}' is not a valid CRD name", shown(crd_name));
-            self.report("BadName", &self.field(path, "crdName"), message, Some("for example baskets.example.com"));
+            self.report(
+                Code::BadName.as_str(),
+                &self.field(path, "crdName"),
+                message,
+                Some("for example baskets.example.com"),
+            );
         }
         let at = self.field(path, "conversions");
         if conversions.is_empty() {
-            self.report("BadConversion", &at, "must not be empty", None);
+            self.report(Code::BadConversion.as_str(), &at, "must not be empty", None);
         }
         self.few(&at, conversions.len());
         for (index, (from, to)) in binding.steps().enumerate() {
             if !label(from) || !label(to) || from == to {
                 let message = format!("'{}' and '{}' are not two versions of the CRD", shown(from), shown(to));
-                self.report("BadConversion", &self.item(&at, index), message, Some("for example v1alpha1 and v1"));
+                self.report(
+                    Code::BadConversion.as_str(),
+                    &self.item(&at, index),
+                    message,
+                    Some("for example v1alpha1 and v1"),
+                );
             }
         }
     }

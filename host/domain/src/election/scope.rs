@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::catalogue::text;
 use crate::event::Failure;
+use crate::reason::Code;
 
 /// Name of the Lease with the claim, in the operator's namespace.
 pub const SCOPE_LEASE: &str = "barbless-scope";
@@ -94,7 +95,7 @@ impl Scope<'_> {
                  one and run `kubectl delete lease {SCOPE_LEASE} -n {other}`"
             );
             let message = format!("{} already manages the Applications in {watched}", describe(other));
-            return Err(Failure::new("OperatorConflict", message).hint(hint));
+            return Err(Code::OperatorConflict.failure(message).hint(hint));
         }
         // Versions before 0.1.2 make no claim, so their namespaces are unknown. If we are new and ours are already managed,
         // it is probably by them.
@@ -105,7 +106,7 @@ impl Scope<'_> {
                 let message = format!("{} is running and may manage the same Applications", describe(other));
                 let hint =
                     "stop that operator, or upgrade it to 0.1.2 or later and give each a different --watch-namespace";
-                Err(Failure::new("OperatorConflict", message).hint(hint))
+                Err(Code::OperatorConflict.failure(message).hint(hint))
             }
             None => Ok(()),
         }

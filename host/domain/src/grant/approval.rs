@@ -8,12 +8,13 @@ use super::difference::{added, describe, is_reviewable, plural};
 use super::{Permission, matches_glob};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
+use crate::reason::Code;
 
 #[cfg(test)]
 mod tests;
 
 /// The state and reason of an application whose permissions are not approved.
-pub const AWAITING_APPROVAL: &str = "AwaitingApproval";
+pub const AWAITING_APPROVAL: &str = Code::AwaitingApproval.as_str();
 /// Added permissions that a message names.
 const DESCRIBED_MAX: usize = 10;
 
@@ -109,7 +110,8 @@ impl ApprovalRequest<'_> {
     /// [`AWAITING_APPROVAL`], or `TooManyPermissions`.
     pub fn check(&self, version: &str, approvals: &[Approval]) -> Result<(), Failure> {
         if !is_reviewable(self.permissions) {
-            return Err(Failure::new("TooManyPermissions", "package.yaml requests too many permissions to review")
+            return Err(Code::TooManyPermissions
+                .failure("package.yaml requests too many permissions to review")
                 .hint("shorten `permissions`; see docs/reference/limits.md"));
         }
         let Some(Changes { is_first, added, .. }) = self.changes(approvals) else { return Ok(()) };
@@ -151,7 +153,7 @@ pub fn widened(application: &ApplicationId, version: &str, new: &[Permission], o
     let [new, old] = [new, old].map(|it| super::needs::as_requested(it, application.is_module()));
     let added = Vec::from_iter(added(application, &new, &old).iter().map(|it| describe(application, it)));
     let message = || format!("asRequested grants version {version} more than before: {}", summary(&added));
-    (!added.is_empty()).then(|| Failure::new("PermissionsWidened", message()))
+    (!added.is_empty()).then(|| Code::PermissionsWidened.failure(message()))
 }
 
 fn summary(added: &[String]) -> String {

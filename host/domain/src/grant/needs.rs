@@ -6,6 +6,7 @@ use super::reach::{Place, Wanted};
 use super::{Grant, Permission, Request, Scope, Verb, kinds, verbs_of};
 use crate::event::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::reason::Code;
 
 /// Requests that a denial describes. Its permission block is always complete.
 const DESCRIBED_MAX: usize = 10;
@@ -21,7 +22,7 @@ pub struct MissingPermission {
 
 impl MissingPermission {
     pub(super) fn new(message: String, permission: Permission) -> Self {
-        Self { reason: "NotGranted", message, permission }
+        Self { reason: Code::NotGranted.as_str(), message, permission }
     }
 
     /// What a rendered object lacks.
@@ -30,9 +31,9 @@ impl MissingPermission {
         let is_local = target.namespace == application.namespace();
         let reason = match target.namespace.as_str() {
             _ if is_local && !kinds::gives_rights(&target.gvk) => return None,
-            "" => "ClusterScopeNotGranted",
-            _ if is_local || application.is_module() => "NotGranted",
-            _ => "ForeignNamespace",
+            "" => Code::ClusterScopeNotGranted.as_str(),
+            _ if is_local || application.is_module() => Code::NotGranted.as_str(),
+            _ => Code::ForeignNamespace.as_str(),
         };
         Self::of(&Wanted::apply(application, target), grant, source).map(|it| Self { reason, ..it })
     }
@@ -76,7 +77,7 @@ impl MissingPermission {
 
     fn of(wanted: &Wanted<'_>, grant: &Grant, source: &str) -> Option<Self> {
         (!wanted.is_in(grant)).then(|| Self {
-            reason: "NotGranted",
+            reason: Code::NotGranted.as_str(),
             message: match wanted.place {
                 Place::Cluster => format!("{source}: {wanted} is not granted (the kind is cluster-scoped)"),
                 _ => format!("{source}: {wanted} is not granted"),
@@ -107,7 +108,9 @@ impl Grant {
 /// # Errors
 /// One denial for all of them, with the permissions to add.
 pub fn deny_missing(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
-    let Some(first) = missing.iter().find(|it| it.reason != "NotGranted").or(missing.first()) else { return Ok(()) };
+    let Some(first) = missing.iter().find(|it| it.reason != Code::NotGranted).or(missing.first()) else {
+        return Ok(());
+    };
     let messages: BTreeSet<&String> = missing.iter().map(|it| &it.message).collect();
     let mut lines: Vec<String> = messages.iter().take(DESCRIBED_MAX).copied().cloned().collect();
     if messages.len() > DESCRIBED_MAX {

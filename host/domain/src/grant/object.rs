@@ -9,6 +9,7 @@ use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
+use crate::reason::Code;
 
 /// Name and value of the label that the objects of the host itself carry.
 pub(super) const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
@@ -57,7 +58,7 @@ pub fn allows_object(application: &ApplicationId, operation: &Operation, object:
 
 fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> Checked {
     if !object.is_object() {
-        return refuse("BadOperation", operation, "the object is not a JSON object", "pass a JSON object");
+        return refuse(Code::BadOperation.as_str(), operation, "the object is not a JSON object", "pass a JSON object");
     }
     let metadata = object.get("metadata");
     is_target(application, operation, object)?;
@@ -68,7 +69,7 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
         Some(other) => {
             let other = other.as_str().unwrap_or("?");
             return refuse(
-                "ForeignObject",
+                Code::ForeignObject.as_str(),
                 operation,
                 format!("the object belongs to application '{other}'"),
                 format!("set the label {INSTANCE_LABEL} to '{}', or omit it", application.label()),
@@ -77,21 +78,31 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
     }
     if let Some(other) = other_owner(application, object) {
         let why = format!("the object belongs to application '{other}'");
-        return refuse("ForeignObject", operation, why, "use an object of this application");
+        return refuse(Code::ForeignObject.as_str(), operation, why, "use an object of this application");
     }
     if passes_for_record(&operation.target, object) {
         return refuse(
-            "HostObject",
+            Code::HostObject.as_str(),
             operation,
             "the object is a release record",
             "hooks cannot change release records",
         );
     }
     if has_host_label(object) {
-        return refuse("HostObject", operation, "the object belongs to the host", "use another label or object");
+        return refuse(
+            Code::HostObject.as_str(),
+            operation,
+            "the object belongs to the host",
+            "use another label or object",
+        );
     }
     if refers_to_record(application, object) {
-        return refuse("HostObject", operation, "the object refers to a release record", "use a Secret of the module");
+        return refuse(
+            Code::HostObject.as_str(),
+            operation,
+            "the object refers to a release record",
+            "use a Secret of the module",
+        );
     }
     Ok(())
 }
@@ -152,7 +163,12 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
     let target = &operation.target;
     let metadata = object.get("metadata");
     if metadata.is_some_and(|metadata| !metadata.is_object() && !metadata.is_null()) {
-        return refuse("BadOperation", operation, "metadata is not an object", "write metadata as an object");
+        return refuse(
+            Code::BadOperation.as_str(),
+            operation,
+            "metadata is not an object",
+            "write metadata as an object",
+        );
     }
     let gvk = &target.gvk;
     let api_version = gvk.api_version();
@@ -174,7 +190,7 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
             Some(Value::String(value)) if value == expected => {}
             Some(_) if field == "metadata.namespace" => {
                 return refuse(
-                    "ForeignNamespace",
+                    Code::ForeignNamespace.as_str(),
                     operation,
                     format!("metadata.namespace of the object is not '{expected}'"),
                     "omit the namespace",
@@ -182,7 +198,7 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
             }
             Some(_) => {
                 return refuse(
-                    "BadOperation",
+                    Code::BadOperation.as_str(),
                     operation,
                     format!("{field} of the object is not '{expected}'"),
                     "the object must match the target of the operation",
@@ -191,7 +207,7 @@ fn is_target(application: &ApplicationId, operation: &Operation, object: &Value)
         }
     }
     if gvk.kind.ends_with("List") && object.get("items").is_some_and(Value::is_array) {
-        return refuse("BadOperation", operation, "the object is a list", "use one operation per object");
+        return refuse(Code::BadOperation.as_str(), operation, "the object is a list", "use one operation per object");
     }
     Ok(())
 }
@@ -212,11 +228,16 @@ fn given(application: &ApplicationId, operation: &Operation, object: &Value, clu
     let Some(metadata) = object.get("metadata").and_then(Value::as_object) else { return Ok(()) };
     let set = |field: &str| metadata.get(field).is_some_and(|value| !value.is_null() && *value != "");
     if cluster && set("namespace") {
-        return refuse("BadOperation", operation, "the kind is cluster-scoped and has no namespace", "omit it");
+        return refuse(
+            Code::BadOperation.as_str(),
+            operation,
+            "the kind is cluster-scoped and has no namespace",
+            "omit it",
+        );
     }
     if set("generateName") {
         return refuse(
-            "BadOperation",
+            Code::BadOperation.as_str(),
             operation,
             "metadata.generateName leaves the name to the API server",
             "set metadata.name: grants are checked by name",
@@ -226,7 +247,12 @@ fn given(application: &ApplicationId, operation: &Operation, object: &Value, clu
     if !matches!(operation.action, Action::CreateOrUpdate { .. })
         && let Some(field) = SERVER_FIELDS.into_iter().find(|field| metadata.contains_key(*field))
     {
-        return refuse("BadOperation", operation, format!("metadata.{field} is set by the API server"), "omit it");
+        return refuse(
+            Code::BadOperation.as_str(),
+            operation,
+            format!("metadata.{field} is set by the API server"),
+            "omit it",
+        );
     }
     marks(application, operation, None, metadata)?;
     owners(operation, None, metadata)?;
@@ -241,7 +267,12 @@ pub(super) fn check_merge(application: &ApplicationId, operation: &Operation, pa
         let Some(metadata) = patch.get("metadata").and_then(Value::as_object) else { return Ok(()) };
         for field in ["managedFields", "generateName", "uid", "creationTimestamp", "deletionTimestamp", "selfLink"] {
             if metadata.contains_key(field) {
-                return refuse("BadPatch", operation, format!("metadata.{field} cannot be changed"), "omit it");
+                return refuse(
+                    Code::BadPatch.as_str(),
+                    operation,
+                    format!("metadata.{field} cannot be changed"),
+                    "omit it",
+                );
             }
         }
         for field in ["labels", "annotations"] {
@@ -251,12 +282,17 @@ pub(super) fn check_merge(application: &ApplicationId, operation: &Operation, pa
                 (is_host_mark(key) && !own).then_some(key)
             }) {
                 let why = format!("metadata.{field}: '{key}' is set by the host");
-                return refuse("HostMetadata", operation, why, "omit it");
+                return refuse(Code::HostMetadata.as_str(), operation, why, "omit it");
             }
         }
         for field in ["name", "namespace"] {
             if metadata.get(field).is_some_and(Value::is_null) {
-                return refuse("BadPatch", operation, format!("metadata.{field} cannot be removed"), "omit it");
+                return refuse(
+                    Code::BadPatch.as_str(),
+                    operation,
+                    format!("metadata.{field} cannot be removed"),
+                    "omit it",
+                );
             }
         }
         Ok(())
@@ -284,7 +320,7 @@ fn result(application: &ApplicationId, operation: &Operation, before: &Value, af
         if before == after || (absent && (replaces || before.is_none_or(Value::is_null))) {
             Ok(())
         } else {
-            refuse("BadPatch", operation, format!("{field} cannot be changed"), "leave it as it is")
+            refuse(Code::BadPatch.as_str(), operation, format!("{field} cannot be changed"), "leave it as it is")
         }
     };
     for field in ["apiVersion", "kind"] {
@@ -340,7 +376,7 @@ fn marks(
             Some(Value::Object(map)) => map,
             Some(_) => {
                 return refuse(
-                    "BadOperation",
+                    Code::BadOperation.as_str(),
                     operation,
                     format!("metadata.{field} is not an object"),
                     "use a map of strings",
@@ -353,7 +389,7 @@ fn marks(
             }
             let Some(text) = value.as_str() else {
                 return refuse(
-                    "BadOperation",
+                    Code::BadOperation.as_str(),
                     operation,
                     format!("metadata.{field}: the value of '{key}' is not a string"),
                     "quote the value",
@@ -361,7 +397,7 @@ fn marks(
             };
             if is_host_mark(key) && !is_own_mark(application, field, key, text) {
                 return refuse(
-                    "HostMetadata",
+                    Code::HostMetadata.as_str(),
                     operation,
                     format!("metadata.{field}: '{key}' is set by the host"),
                     "omit it",
@@ -370,7 +406,7 @@ fn marks(
         }
         if let Some(key) = old.keys().find(|key| is_host_mark(key) && !new.contains_key(*key)) {
             return refuse(
-                "HostMetadata",
+                Code::HostMetadata.as_str(),
                 operation,
                 format!("metadata.{field}: '{key}' is set by the host and cannot be removed"),
                 "keep it; an apply or a patch changes only what it names",
@@ -404,7 +440,9 @@ fn list<'a>(operation: &Operation, field: &str, metadata: &'a Map<String, Value>
     match metadata.get(field) {
         None | Some(Value::Null) => Ok(&[]),
         Some(Value::Array(list)) => Ok(list),
-        Some(_) => refuse("BadOperation", operation, format!("metadata.{field} is not a list"), "write a list"),
+        Some(_) => {
+            refuse(Code::BadOperation.as_str(), operation, format!("metadata.{field} is not a list"), "write a list")
+        }
     }
 }
 
@@ -425,7 +463,7 @@ fn added<'a>(
     }
     if new.len() > limits::OWNERS_PER_OBJECT {
         let why = format!("metadata.{field} has {} entries; the limit is {}", new.len(), limits::OWNERS_PER_OBJECT);
-        return refuse("BadOperation", operation, why, "remove some entries");
+        return refuse(Code::BadOperation.as_str(), operation, why, "remove some entries");
     }
     Ok(new.iter().filter(|entry| !old.contains(entry)).collect())
 }
@@ -434,7 +472,7 @@ fn owners(operation: &Operation, before: Option<&Map<String, Value>>, after: &Ma
     for owner in added(operation, "ownerReferences", before, after)? {
         if let Some(why) = bad_owner(owner) {
             return refuse(
-                "BadOwner",
+                Code::BadOwner.as_str(),
                 operation,
                 format!("metadata.ownerReferences: {why}"),
                 "an owner has apiVersion, kind, name and uid, and is in the namespace of the object",
@@ -474,7 +512,12 @@ fn finalizers(operation: &Operation, before: Option<&Map<String, Value>>, after:
             }
             Some(_) => continue,
         };
-        return refuse("BadFinalizer", operation, why, "use a finalizer of your own domain, and remove it yourself");
+        return refuse(
+            Code::BadFinalizer.as_str(),
+            operation,
+            why,
+            "use a finalizer of your own domain, and remove it yourself",
+        );
     }
     let names = |list: Option<&Map<String, Value>>| -> BTreeSet<String> {
         let list = list.and_then(|metadata| metadata.get("finalizers")).and_then(Value::as_array);
@@ -487,7 +530,7 @@ fn finalizers(operation: &Operation, before: Option<&Map<String, Value>>, after:
     match lost {
         None => Ok(()),
         Some(name) => refuse(
-            "BadFinalizer",
+            Code::BadFinalizer.as_str(),
             operation,
             format!("finalizer '{name}' belongs to the host and cannot be removed"),
             "keep it",

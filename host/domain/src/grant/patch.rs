@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::{Decision, deny};
 use crate::limits;
 use crate::operation::{Action, Operation};
+use crate::reason::Code;
 
 /// What stands in an object and is never a hook's to write.
 const FIXED: [&str; 10] = [
@@ -35,7 +36,7 @@ pub fn check_patch(operation: &Operation) -> Decision {
     };
     match problem {
         None => Decision::Allow,
-        Some((why, hint)) => deny("BadPatch", operation, why, hint),
+        Some((why, hint)) => deny(Code::BadPatch.as_str(), operation, why, hint),
     }
 }
 

@@ -17,6 +17,7 @@ use super::reach::{Place, Wanted};
 use super::{Grant, INSTANCE_LABEL, Permission, Verb, kinds, matches_glob, other_owner};
 use crate::event::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::reason::Code;
 use crate::release::{CREATOR_ANNOTATION, Directives, Ownership};
 
 mod classes;
@@ -303,10 +304,10 @@ impl Policy {
         is_installed: bool,
     ) -> Result<Option<Failure>, Failure> {
         let (denied_by, failure) = if self.is_excluded {
-            let failure = Failure::new("PackageNotAllowed", format!("this namespace may not install '{package}'"));
+            let failure = Code::PackageNotAllowed.failure(format!("this namespace may not install '{package}'"));
             (DeniedBy::Compatible, failure.hint("add it to `allowedPackages` in the operator's configuration"))
         } else if in_operator_namespace {
-            let failure = Failure::new("NamespaceOfOperator", "this namespace has the operator and its credentials");
+            let failure = Code::NamespaceOfOperator.failure("this namespace has the operator and its credentials");
             (DeniedBy::Enforce, failure.hint("install the application in another namespace"))
         } else {
             return Ok(None);
@@ -341,7 +342,7 @@ impl Policy {
             Permission { names: Some(vec![pattern]), ..wanted.permission(grant) }
         };
         let unless_granted = |wanted: Wanted<'_>, denied_by, what: String, remedy: &str| {
-            let violation = violation("NotGranted", denied_by, what, remedy);
+            let violation = violation(Code::NotGranted.as_str(), denied_by, what, remedy);
             (!wanted.is_in(grant)).then(|| violation.needing(wanted.permission(grant)))
         };
         let use_of = |target: &ObjectRef, denied_by, does: &str, unread: &str| {
@@ -352,7 +353,7 @@ impl Policy {
                 Some(live) if is_own(application, target, live) || consents(application, target, live) => return None,
                 Some(live) if instance_of(live).is_some() => {
                     let what = what("belongs to another application or module");
-                    return Some(violation("ForeignObject", denied_by, what, &consent));
+                    return Some(violation(Code::ForeignObject.as_str(), denied_by, what, &consent));
                 }
                 _ => {}
             }
@@ -363,8 +364,8 @@ impl Policy {
                 return None;
             }
             let violation = match live {
-                Some(_) => violation("NotGranted", denied_by, what(NOT_OWNED), &consent),
-                None => violation("NotGranted", denied_by, what(unread), ""),
+                Some(_) => violation(Code::NotGranted.as_str(), denied_by, what(NOT_OWNED), &consent),
+                None => violation(Code::NotGranted.as_str(), denied_by, what(unread), ""),
             };
             Some(violation.needing(permission_by_name(Verb::Use, target)))
         };
@@ -374,16 +375,16 @@ impl Policy {
                     let what = format!("{setting} violates the Pod Security level {}", self.pod_security.as_str());
                     let enough = if *level == PodSecurity::Baseline { "privileged" } else { "baseline" };
                     let remedy = format!("set `podSecurity: {enough}` in the grant");
-                    violation("PodSecurityNotGranted", DeniedBy::Compatible, what, &remedy)
+                    violation(Code::PodSecurityNotGranted.as_str(), DeniedBy::Compatible, what, &remedy)
                 })
             }
             Need::HostSecret(name) => {
                 let what = format!("refers to '{name}', which is a release record or a key of the operator");
-                Some(violation("HostObject", DeniedBy::All, what, "use a Secret of the application"))
+                Some(violation(Code::HostObject.as_str(), DeniedBy::All, what, "use a Secret of the application"))
             }
             Need::ExternalIp(address) => (!self.external_ips).then(|| {
                 let what = format!("the external IP {address} is not granted");
-                violation("NotGranted", DeniedBy::Enforce, what, "set `externalIPs: true` in the grant")
+                violation(Code::NotGranted.as_str(), DeniedBy::Enforce, what, "set `externalIPs: true` in the grant")
             }),
             Need::CustomResource(target) => {
                 let wanted = Wanted::apply(application, target);
@@ -398,7 +399,7 @@ impl Policy {
                     return None;
                 }
                 let what = "would change an object that somebody else created".to_owned();
-                let violation = violation("NotGranted", DeniedBy::Compatible, what, "");
+                let violation = violation(Code::NotGranted.as_str(), DeniedBy::Compatible, what, "");
                 Some(violation.needing(permission_by_name(Verb::Apply, target)))
             }
             Need::Use(target) => use_of(target, DeniedBy::Enforce, "uses", "does not exist or cannot be read"),

@@ -8,6 +8,7 @@ use super::needs::flow_mapping;
 use super::object::{is_in_other_namespace, is_record};
 use super::{Decision, Grant, Permission, Scope, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
+use crate::reason::Code;
 
 /// Where objects are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,7 +128,7 @@ impl<'a> Wanted<'a> {
             "add to `permissions` in the manifest, and in the grant if it lacks asRequested: {}",
             flow_mapping(&self.permission(grant))
         );
-        deny("NotGranted", what, format!("{self} is not granted"), hint)
+        deny(Code::NotGranted.as_str(), what, format!("{self} is not granted"), hint)
     }
 }
 

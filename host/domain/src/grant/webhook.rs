@@ -12,6 +12,7 @@ use super::object::{HOST_LABEL, RECORD_PREFIX, is_host_mark, passes_for_record, 
 use super::reach::{Place, Wanted};
 use super::{Denial, Grant, Scope, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::reason::Code;
 use crate::webhook::WebhookKind;
 
 /// The name of the object in CEL. The deletion of a collection has none in its request.
@@ -52,7 +53,7 @@ impl Interception {
     ) -> Result<Self, Denial> {
         let what = format!("interception of {plural}");
         if let Some(why) = kinds::forbidden(module, gvk) {
-            deny("HostObject", &what, why, "remove the resource from the rules").into_result()?;
+            deny(Code::HostObject.as_str(), &what, why, "remove the resource from the rules").into_result()?;
         }
         let verb = if kind == WebhookKind::Mutating { Verb::Mutate } else { Verb::Validate };
         let namespaced = scope == Scope::Namespaced;

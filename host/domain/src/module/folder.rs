@@ -12,6 +12,7 @@ use crate::package::chart::CHART;
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader};
 use crate::package::{MANIFEST, MODULE_MANIFEST, Package, PackageSource, PackageType, Problem, STATIC_VALUES};
+use crate::reason::Code;
 use crate::requirement::{ModuleGroup, ModuleRequirement, Requirements};
 
 mod bundles;
@@ -69,7 +70,10 @@ impl Folder {
             let key = values_key(&manifest.name);
             if let Some(other) = taken.insert(key.clone(), path.clone()) {
                 let message = format!("the name '{}' ('{key}' in values) is taken by {other}", manifest.name);
-                problems.push(Problem::new("DuplicateModule", &path, "", message).hint("rename or remove one of them"));
+                problems.push(
+                    Problem::new(Code::DuplicateModule.as_str(), &path, "", message)
+                        .hint("rename or remove one of them"),
+                );
             }
             let entries = || edition.into_iter().chain([ANY_EDITION]).filter_map(|name| manifest.editions.get(name));
             let bundles = entries().map(|entry| &entry.enabled_in_bundles).find(|bundles| !bundles.is_empty());
@@ -89,7 +93,12 @@ impl Folder {
             // uninstall it.
             if module.in_bundle && module.available && package.source.get(ENABLED_SCRIPT).is_some() {
                 let file = format!("{path}/{ENABLED_SCRIPT}");
-                let problem = Problem::new("EnabledScript", &file, "", "is never run: only WebAssembly components are");
+                let problem = Problem::new(
+                    Code::EnabledScript.as_str(),
+                    &file,
+                    "",
+                    "is never run: only WebAssembly components are",
+                );
                 problems.push(problem.hint(format!(
                     "set `{key}Enabled: false` and enable the module with a ModuleConfig, or replace the script with \
                      #[check_enabled] (docs/authoring/modules.md)"
@@ -153,7 +162,9 @@ fn own_switch(path: &str, package: &Package) -> Result<Option<bool>, Problem> {
     };
     let switch = value.as_bool().or_else(|| value.as_str()?.parse().ok());
     let file = format!("{path}/{STATIC_VALUES}");
-    switch.map(Some).ok_or_else(|| Problem::new("BadType", &file, &join("", &key), "must be true or false"))
+    switch
+        .map(Some)
+        .ok_or_else(|| Problem::new(Code::BadType.as_str(), &file, &join("", &key), "must be true or false"))
 }
 
 /// Turns each `exclusiveGroup` into `noneOf` requirements among its members.
@@ -179,11 +190,12 @@ fn split(folder: &str) -> (u32, &str) {
 fn module(folder: &str, source: PackageSource) -> Result<Package, Vec<Problem>> {
     if source.iter().next().is_none() {
         return Err(vec![
-            Problem::new("EmptyModule", "", "", "has no files").hint("check the mount, or remove the folder"),
+            Problem::new(Code::EmptyModule.as_str(), "", "", "has no files")
+                .hint("check the mount, or remove the folder"),
         ]);
     }
     let file = source.manifest_file().unwrap_or_default();
-    let bad = |message: String| vec![Problem::new("BadName", file, "", message).hint("rename the module")];
+    let bad = |message: String| vec![Problem::new(Code::BadName.as_str(), file, "", message).hint("rename the module")];
     if file.is_empty() {
         dns_label("module name", split(folder).1).map_err(|error| bad(error.to_string()))?;
     }
@@ -200,14 +212,14 @@ fn global(source: PackageSource) -> Result<Package, Vec<Problem>> {
     let package = package(ApplicationId::GLOBAL, source)?;
     let mut problems = Vec::new();
     if package.manifest.name != ApplicationId::GLOBAL {
-        problems.push(Problem::new("BadName", file, "/name", "must be 'global'"));
+        problems.push(Problem::new(Code::BadName.as_str(), file, "/name", "must be 'global'"));
     }
     if package.manifest.requirements != Requirements::default() {
-        let problem = Problem::new("BadValue", file, "/requirements", "global hooks always run");
+        let problem = Problem::new(Code::BadValue.as_str(), file, "/requirements", "global hooks always run");
         problems.push(problem.hint("move the requirements to the modules that need them"));
     }
     if package.has_chart || package.source.below("crds/").next().is_some() {
-        let problem = Problem::new("GlobalChart", "", "", "global hooks have no release");
+        let problem = Problem::new(Code::GlobalChart.as_str(), "", "", "global hooks have no release");
         problems.push(problem.hint("move Chart.yaml, templates/ and crds/ into a critical module"));
     }
     if problems.is_empty() { Ok(package) } else { Err(problems) }
@@ -244,7 +256,12 @@ fn switches(files: &PackageSource, bundle: &str, problems: &mut Vec<Problem>) ->
                 switches.extend(reader.flag(&node).map(|on| (module.to_owned(), on)));
             } else {
                 let hint = format!("other values belong in values.yaml of their module, or of {GLOBAL_HOOKS}/");
-                reader.report("UnknownKey", &node.pointer, "is not of the form <camelCaseName>Enabled", Some(hint));
+                reader.report(
+                    Code::UnknownKey.as_str(),
+                    &node.pointer,
+                    "is not of the form <camelCaseName>Enabled",
+                    Some(hint),
+                );
             }
         }
         problems.extend(reader.problems);

@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use crate::event::Failure;
 use crate::identity::ApplicationId;
+use crate::reason::Code;
 
 #[cfg(test)]
 mod tests;
@@ -84,14 +85,15 @@ pub fn choose(
     }
     for (name, last) in used.iter().filter(|(name, it)| it.is_installed && !listed.contains_key(*name)) {
         if last.origin.is_none() && in_directory.is_empty() && name != ApplicationId::GLOBAL {
-            let warning = Failure::new("ModuleUnlisted", "the operator has no modules directory; the objects stay")
+            let warning = Code::ModuleUnlisted
+                .failure("the operator has no modules directory; the objects stay")
                 .hint("start the operator with --modules, or list the module; then disable it to remove it");
             choices.insert(name.clone(), Choice { warning: Some(warning), ..Choice::default() });
         }
         let is_superseded = |it: &Origin| in_directory.get(name).is_some_and(|version| *version >= it.version);
         let Some(origin) = last.origin.clone().filter(|it| !is_superseded(it)) else { continue };
         let message = format!("the configuration no longer lists the module; version {} stays", origin.version);
-        let warning = Failure::new("ModuleUnlisted", message).hint("list it again, or disable it to remove it");
+        let warning = Code::ModuleUnlisted.failure(message).hint("list it again, or disable it to remove it");
         choices
             .insert(name.clone(), Choice { origins: vec![origin], may_use_directory: false, warning: Some(warning) });
     }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::document::Document;
 use super::{MANIFEST, MODULE_MANIFEST, Manifest, Package, PackageSource, PackageType, Problem};
+use crate::reason::Code;
 use crate::requirement::parse_version;
 
 /// Metadata file of a Helm chart.
@@ -38,7 +39,7 @@ impl PackageSource {
         match self.text(file) {
             Some(text) => Manifest::parse(file, &text.map_err(|problem| vec![problem])?),
             None => {
-                Err(vec![Problem::new("ManifestMissing", MANIFEST, "", "is missing").hint(
+                Err(vec![Problem::new(Code::ManifestMissing.as_str(), MANIFEST, "", "is missing").hint(
                     "a package has a package.yaml with type, name and version, or the Chart.yaml of a Helm chart",
                 )])
             }
@@ -52,7 +53,8 @@ impl PackageSource {
             Value::Number(number) => number.to_string(),
             _ => String::new(),
         };
-        let invalid = |pointer, why, hint: &str| vec![chart.problem("ChartInvalid", pointer, why).hint(hint)];
+        let invalid =
+            |pointer, why, hint: &str| vec![chart.problem(Code::ChartInvalid.as_str(), pointer, why).hint(hint)];
         let name = package_name(&string("name"));
         if name.is_empty() {
             return Err(invalid("/name", "must contain a letter or digit", "for example `name: web-shop`"));

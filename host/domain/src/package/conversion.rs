@@ -8,6 +8,7 @@ use super::reader::{At, Reader};
 use super::{PackageSource, Problem, keep};
 use crate::event::Failure;
 use crate::limits::SETTINGS_CONVERSIONS;
+use crate::reason::Code;
 
 const PREFIX: &str = "openapi/conversions/v";
 const LATEST: &str = "/x-config-version";
@@ -41,14 +42,14 @@ impl Conversions {
         let latest = schema.value.pointer(LATEST).map_or(Some(1), |latest| u32::try_from(latest.as_u64()?).ok());
         let Some(latest @ 1..=SETTINGS_CONVERSIONS) = latest else {
             let message = format!("must be an integer from 1 to {SETTINGS_CONVERSIONS}");
-            return Err(vec![schema.problem("BadValue", LATEST, message)]);
+            return Err(vec![schema.problem(Code::BadValue.as_str(), LATEST, message)]);
         };
         let (mut steps, mut problems) = (BTreeMap::new(), Vec::new());
         // Deckhouse keeps tests of the conversions in the same folder.
         for path in source.below(PREFIX).filter(|path| path.ends_with(".yaml")) {
             let Some(version) = (2..=latest).find(|version| path == format!("{PREFIX}{version}.yaml")) else {
                 let problem = Problem::new(
-                    "BadConversion",
+                    Code::BadConversion.as_str(),
                     path,
                     "",
                     format!("would never run: x-config-version of {} is {latest}", schema.file),
@@ -62,7 +63,8 @@ impl Conversions {
             steps.insert(version, keep(read, &mut problems).unwrap_or_default());
             if steps.values().map(Vec::len).sum::<usize>() > SETTINGS_CONVERSIONS as usize {
                 let message = format!("all conversions together have more than {SETTINGS_CONVERSIONS} programs");
-                problems.push(Problem::new("BadConversion", path, "", message).hint("join programs with `|`"));
+                problems
+                    .push(Problem::new(Code::BadConversion.as_str(), path, "", message).hint("join programs with `|`"));
                 break;
             }
         }
@@ -82,7 +84,7 @@ impl Conversions {
                 if oldest == latest { format!("version {latest}") } else { format!("versions {oldest} to {latest}") };
             let message = format!("spec.version: the module supports settings {known}, not {version}");
             let hint = format!("update the settings to version {latest}, and set spec.version to {latest}");
-            return Err(Failure::new("SettingsVersionUnknown", message).hint(hint));
+            return Err(Code::SettingsVersionUnknown.failure(message).hint(hint));
         }
         Ok(self.steps.range(version + 1..).flat_map(|(_, steps)| steps).collect())
     }
@@ -95,7 +97,12 @@ fn steps_of(document: &Document, version: u32) -> Result<Vec<Step>, Vec<Problem>
         return Err(reader.problems);
     }
     if reader.required(&root, "version").is_some_and(|node| *node.value != version) {
-        reader.report("BadValue", "/version", format!("must be {version}, as in the name of the file"), None);
+        reader.report(
+            Code::BadValue.as_str(),
+            "/version",
+            format!("must be {version}, as in the name of the file"),
+            None,
+        );
     }
     let mut steps = Vec::new();
     for item in reader.required(&root, "conversions").map(|node| reader.items(&node)).unwrap_or_default() {

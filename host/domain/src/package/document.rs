@@ -12,6 +12,7 @@ use serde_json::{Map, Number, Value};
 use serde_saphyr::{DuplicateKeyPolicy, Options, Spanned};
 
 use crate::package::Problem;
+use crate::reason::Code;
 
 /// Bytes of one YAML or JSON file of a package. The largest settings schema of the catalogue that we are compatible
 /// with is a tenth of this; a larger one could not be published in an object of the cluster.
@@ -110,7 +111,7 @@ impl Document {
                     let here = place(key.referenced);
                     if let Some(first) = self.places.get(pointer.as_str()).filter(|_| object.contains_key(&key.value)) {
                         let mut problem = Problem::new(
-                            "DuplicateKey",
+                            Code::DuplicateKey.as_str(),
                             &self.file,
                             pointer,
                             format!("the key '{}' is already set on line {}", key.value, first.line),
@@ -159,7 +160,7 @@ fn check_size(file: &str, text: &str, limit: usize) -> Result<(), Vec<Problem>> 
         return Ok(());
     }
     Err(vec![
-        Problem::new("FileTooLarge", file, "", format!("is larger than {limit} bytes"))
+        Problem::new(Code::FileTooLarge.as_str(), file, "", format!("is larger than {limit} bytes"))
             .hint("move data that is not a schema or manifest into another file"),
     ])
 }
@@ -180,7 +181,7 @@ fn malformed(file: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
         serde_saphyr::Error::MultipleDocuments { .. } => "has more than one YAML document; remove the `---`".to_owned(),
         error => plain(&error.to_string()),
     };
-    let mut problem = Problem::new("MalformedYaml", file, "", message);
+    let mut problem = Problem::new(Code::MalformedYaml.as_str(), file, "", message);
     problem.line = error.location().map(|place| place.line());
     problem.column = error.location().map(|place| place.column());
     vec![problem]

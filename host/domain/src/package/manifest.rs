@@ -17,6 +17,7 @@ use super::reader::{At, Reader, nearest};
 use super::{MODULE_MANIFEST, Problem};
 use crate::grant::{Permission, Verb};
 use crate::identity::dns_label;
+use crate::reason::Code;
 use crate::requirement::{Constraint, ModuleGroup, ModuleRequirement, ModuleRequirements, Requirements, parse_version};
 
 /// What a package is.
@@ -126,13 +127,13 @@ impl<'a> Reader<'a> {
     fn root(&mut self, known: &[&str]) -> Option<At<'a>> {
         let root = At { pointer: String::new(), value: &self.document.value };
         if root.value.is_null() {
-            self.report("MalformedYaml", "", "is empty", None);
+            self.report(Code::MalformedYaml.as_str(), "", "is empty", None);
             return None;
         }
         let root = self.object(&root, known).then_some(root)?;
         for node in self.member(&root, "httpHosts").map(|node| self.items(&node)).unwrap_or_default() {
             if let Some(Err(why)) = self.text(&node).map(|text| text.parse::<crate::external::http::HostPattern>()) {
-                self.report("BadValue", &node.pointer, why, None);
+                self.report(Code::BadValue.as_str(), &node.pointer, why, None);
             }
         }
         if let Some(node) = self.member(&root, "continueAfterFailure") {
@@ -166,13 +167,13 @@ impl<'a> Reader<'a> {
         if let Some(node) = self.member(&root, "apiVersion")
             && self.text(&node).is_some_and(|version| version != "v1")
         {
-            self.report("BadValue", &node.pointer, "must be 'v1'", None);
+            self.report(Code::BadValue.as_str(), &node.pointer, "must be 'v1'", None);
         }
         if let Some(node) = self.member(&root, "releaseName")
             && self.text(&node).is_some_and(|naming| naming != "instance")
         {
             let hint = "without the key, .Release.Name of a package is <namespace>.<name>";
-            self.report("BadValue", &node.pointer, "must be 'instance'", Some(hint.to_owned()));
+            self.report(Code::BadValue.as_str(), &node.pointer, "must be 'instance'", Some(hint.to_owned()));
         }
         let package_type = self.required(&root, "type").and_then(|node| self.package_type(&node));
         let name = self.required(&root, "name").and_then(|node| self.name(&node));
@@ -196,7 +197,7 @@ impl<'a> Reader<'a> {
             for key in ["weight", "critical", "exclusiveGroup"] {
                 if root.value.get(key).is_some() {
                     let hint = Some("remove it: applications are not ordered".to_owned());
-                    self.report("BadValue", &join("", key), "is only for packages of type Module", hint);
+                    self.report(Code::BadValue.as_str(), &join("", key), "is only for packages of type Module", hint);
                 }
             }
         }
@@ -219,7 +220,12 @@ impl<'a> Reader<'a> {
     fn weight(&mut self, node: &At<'a>) -> Option<u32> {
         let weight = node.value.as_u64().and_then(|weight| u32::try_from(weight).ok());
         if weight.is_none() {
-            self.report("BadValue", &node.pointer, format!("must be an integer from 0 to {}", u32::MAX), None);
+            self.report(
+                Code::BadValue.as_str(),
+                &node.pointer,
+                format!("must be an integer from 0 to {}", u32::MAX),
+                None,
+            );
         }
         weight
     }
@@ -230,7 +236,12 @@ impl<'a> Reader<'a> {
             "Module" => Some(PackageType::Module),
             other => {
                 let message = format!("'{other}' is not a package type");
-                self.report("BadValue", &node.pointer, message, Some("use 'Application' or 'Module'".to_owned()));
+                self.report(
+                    Code::BadValue.as_str(),
+                    &node.pointer,
+                    message,
+                    Some("use 'Application' or 'Module'".to_owned()),
+                );
                 None
             }
         }
@@ -239,7 +250,12 @@ impl<'a> Reader<'a> {
     fn name(&mut self, node: &At<'a>) -> Option<String> {
         let name = self.text(node)?;
         if let Err(error) = dns_label("package name", &name) {
-            self.report("BadValue", &node.pointer, error.to_string(), Some("for example 'web-shop'".to_owned()));
+            self.report(
+                Code::BadValue.as_str(),
+                &node.pointer,
+                error.to_string(),
+                Some("for example 'web-shop'".to_owned()),
+            );
             return None;
         }
         Some(name)
@@ -255,7 +271,7 @@ impl<'a> Reader<'a> {
                     Err(_) => "for example 1.2.3".to_owned(),
                 };
                 let message = format!("'{text}' is not a semantic version");
-                self.report("BadVersion", &node.pointer, message, Some(hint));
+                self.report(Code::BadVersion.as_str(), &node.pointer, message, Some(hint));
                 None
             }
         }
@@ -319,7 +335,7 @@ impl<'a> Reader<'a> {
             Ok(constraint) => Some(constraint),
             Err(error) => {
                 let hint = Some("for example '>= 1.2', '~1.4' or '>= 1.2, < 2 || 3.x'".to_owned());
-                self.report("BadConstraint", &node.pointer, format!("{context}: {error}"), hint);
+                self.report(Code::BadConstraint.as_str(), &node.pointer, format!("{context}: {error}"), hint);
                 None
             }
         }
@@ -392,7 +408,7 @@ impl<'a> Reader<'a> {
                 }
                 Err(error) => {
                     let message = format!("parse {kind} module requirement '{name}': {error}");
-                    self.report("BadConstraint", &member.pointer, message, None);
+                    self.report(Code::BadConstraint.as_str(), &member.pointer, message, None);
                 }
             }
         }
@@ -410,11 +426,16 @@ impl<'a> Reader<'a> {
             let context = format!("parse {bucket} module requirement '{name}'");
             if let Some(other) = taken.get(&name) {
                 let why = if other == bucket { "listed twice".to_owned() } else { format!("also listed as {other}") };
-                self.report("DuplicateModule", &item.pointer, format!("{context}: {why}"), None);
+                self.report(Code::DuplicateModule.as_str(), &item.pointer, format!("{context}: {why}"), None);
             }
             let constraint = self.member(&item, "constraint").and_then(|node| self.constraint(&node, &context));
             if bucket == "conditional" && item.value.get("constraint").is_none_or(Value::is_null) {
-                self.report("MissingKey", &item.pointer, format!("{context}: constraint is required"), None);
+                self.report(
+                    Code::MissingKey.as_str(),
+                    &item.pointer,
+                    format!("{context}: constraint is required"),
+                    None,
+                );
             }
             taken.insert(name.clone(), bucket.to_owned());
             requirements.push(ModuleRequirement { name, constraint });
@@ -432,17 +453,27 @@ impl<'a> Reader<'a> {
             }
             let Some(name) = self.member(&item, "name").and_then(|node| self.text(&node)) else {
                 let message = format!("parse {bucket} group [{index}]: name is required");
-                self.report("MissingKey", &item.pointer, message, None);
+                self.report(Code::MissingKey.as_str(), &item.pointer, message, None);
                 continue;
             };
             let context = format!("parse {bucket} group '{name}'");
             if groups.iter().any(|group| group.name == name) {
-                self.report("DuplicateGroup", &item.pointer, format!("{context}: duplicate group name"), None);
+                self.report(
+                    Code::DuplicateGroup.as_str(),
+                    &item.pointer,
+                    format!("{context}: duplicate group name"),
+                    None,
+                );
             }
             let description = self.member(&item, "description").and_then(|node| self.text(&node));
             let members = self.member(&item, "modules").map(|node| self.items(&node)).unwrap_or_default();
             if members.is_empty() {
-                self.report("EmptyGroup", &item.pointer, format!("{context}: at least one member is required"), None);
+                self.report(
+                    Code::EmptyGroup.as_str(),
+                    &item.pointer,
+                    format!("{context}: at least one member is required"),
+                    None,
+                );
             }
             let mut modules = Vec::new();
             let mut names = BTreeSet::new();
@@ -451,17 +482,22 @@ impl<'a> Reader<'a> {
                     continue;
                 }
                 let Some(module) = self.member(&member, "name").and_then(|node| self.text(&node)) else {
-                    self.report("MissingKey", &member.pointer, format!("{context}: member name is required"), None);
+                    self.report(
+                        Code::MissingKey.as_str(),
+                        &member.pointer,
+                        format!("{context}: member name is required"),
+                        None,
+                    );
                     continue;
                 };
                 if !names.insert(module.clone()) {
                     let message = format!("{context}: duplicate member '{module}'");
-                    self.report("DuplicateModule", &member.pointer, message, None);
+                    self.report(Code::DuplicateModule.as_str(), &member.pointer, message, None);
                 }
                 if let Some(other) = earlier.get(&module) {
                     let link = if other.starts_with("in ") { "" } else { "as " };
                     let message = format!("{context} member '{module}': also listed {link}{other}");
-                    self.report("DuplicateModule", &member.pointer, message, None);
+                    self.report(Code::DuplicateModule.as_str(), &member.pointer, message, None);
                 }
                 let context = format!("{context} member '{module}'");
                 let constraint = self.member(&member, "constraint").and_then(|node| self.constraint(&node, &context));
@@ -520,7 +556,7 @@ impl<'a> Reader<'a> {
                 let names = (names.pointer.clone(), self.texts(&names));
                 if names.1.is_empty() {
                     let hint = Some("omit the key to allow all names".to_owned());
-                    self.report("BadValue", &names.0, "must not be empty", hint);
+                    self.report(Code::BadValue.as_str(), &names.0, "must not be empty", hint);
                 }
                 names.1
             });
@@ -549,7 +585,7 @@ impl<'a> Reader<'a> {
         let Some(list) = self.required(item, key) else { return Vec::new() };
         let entries = self.items(&list);
         if entries.is_empty() && list.value.is_array() {
-            self.report("BadValue", &list.pointer, "must not be empty", None);
+            self.report(Code::BadValue.as_str(), &list.pointer, "must not be empty", None);
         }
         let mut parsed = Vec::new();
         for entry in entries {
@@ -559,7 +595,7 @@ impl<'a> Reader<'a> {
             };
             match parse(text) {
                 Ok(value) => parsed.push(value),
-                Err((message, hint)) => self.report("BadValue", &entry.pointer, message, hint),
+                Err((message, hint)) => self.report(Code::BadValue.as_str(), &entry.pointer, message, hint),
             }
         }
         parsed

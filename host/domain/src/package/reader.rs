@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 
 use super::Problem;
 use super::document::{Document, join};
+use crate::reason::Code;
 
 /// Problems that are reported at once. More than that nobody reads.
 pub const PROBLEMS_MAX: usize = 100;
@@ -51,7 +52,7 @@ impl<'a> Reader<'a> {
             Value::String(_) if wanted == "a list" => Some("a list is written [a, b]".to_owned()),
             _ => None,
         };
-        self.report("BadType", &node.pointer, format!("must be {wanted}, not {}", kind(node.value)), hint);
+        self.report(Code::BadType.as_str(), &node.pointer, format!("must be {wanted}, not {}", kind(node.value)), hint);
     }
 
     /// Checks that a node is an object with known keys.
@@ -70,7 +71,12 @@ impl<'a> Reader<'a> {
                 || format!("known keys: {}", known.join(", ")),
                 |nearest| format!("did you mean '{nearest}'?"),
             );
-            self.report("UnknownKey", &join(&node.pointer, key), format!("the key '{key}' is not known"), Some(hint));
+            self.report(
+                Code::UnknownKey.as_str(),
+                &join(&node.pointer, key),
+                format!("the key '{key}' is not known"),
+                Some(hint),
+            );
         }
         true
     }
@@ -86,7 +92,7 @@ impl<'a> Reader<'a> {
     pub fn required(&mut self, node: &At<'a>, key: &str) -> Option<At<'a>> {
         let member = self.member(node, key);
         if member.is_none() {
-            self.report("MissingKey", &node.pointer, format!("the key '{key}' is missing"), None);
+            self.report(Code::MissingKey.as_str(), &node.pointer, format!("the key '{key}' is missing"), None);
         }
         member
     }
@@ -106,7 +112,7 @@ impl<'a> Reader<'a> {
         match node.value.as_str() {
             Some(text) if !text.trim().is_empty() => Some(text.to_owned()),
             Some(_) => {
-                self.report("BadValue", &node.pointer, "must not be empty", None);
+                self.report(Code::BadValue.as_str(), &node.pointer, "must not be empty", None);
                 None
             }
             None => {
@@ -147,7 +153,7 @@ impl<'a> Reader<'a> {
                 || format!("one of: {}", known.join(", ")),
                 |nearest| format!("did you mean '{nearest}'?"),
             );
-            self.report("BadValue", &node.pointer, format!("'{text}' is not known here"), Some(hint));
+            self.report(Code::BadValue.as_str(), &node.pointer, format!("'{text}' is not known here"), Some(hint));
         }
         found
     }

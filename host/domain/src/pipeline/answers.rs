@@ -8,6 +8,7 @@ use crate::event::{Answer, Failure, Rendered};
 use crate::hook::Stage;
 use crate::limits;
 use crate::queue::Time;
+use crate::reason::Code;
 use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::Condition;
 
@@ -119,7 +120,7 @@ impl App {
                 answer,
             ) => {
                 let message = format!("unexpected response {answer:?}");
-                self.lifecycle.fail(Failure::new("InternalError", message), now);
+                self.lifecycle.fail(Code::InternalError.failure(message), now);
             }
         }
     }
@@ -420,7 +421,7 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
 pub(super) fn failure_of(answer: &Answer) -> Option<Failure> {
     match answer {
         Answer::Failed(failure) | Answer::Refused(failure) => Some(failure.clone()),
-        Answer::Cancelled => Some(Failure::new("Interrupted", "it was interrupted")),
+        Answer::Cancelled => Some(Code::Interrupted.failure("it was interrupted")),
         _ => None,
     }
 }

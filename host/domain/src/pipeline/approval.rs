@@ -12,6 +12,7 @@ use crate::effect::{Cause, Effect, Signal};
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
 use crate::queue::Time;
+use crate::reason::Code;
 
 /// How often a waiting suspension checks what it would delete.
 const RECHECK: Duration = Duration::from_secs(60);
@@ -21,7 +22,7 @@ impl App {
     #[must_use]
     pub fn is_removal_explicit(&self) -> bool {
         let mut refused = self.desired.iter().flat_map(|it| &it.refused);
-        let unreadable = refused.any(|it| it.failure.reason == "BadModuleConfig");
+        let unreadable = refused.any(|it| it.failure.reason == Code::BadModuleConfig);
         (self.removing && self.retention.is_none()) || (self.is_switched_off && !self.unmet().is_empty() && !unreadable)
     }
 

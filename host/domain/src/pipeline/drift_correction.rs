@@ -9,6 +9,7 @@ use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::identity::ObjectRef;
 use crate::queue::Time;
+use crate::reason::Code;
 
 /// An object that is edited again after this many corrections within [`WINDOW`] is no longer corrected.
 const CORRECTIONS_MAX: usize = 5;
@@ -88,7 +89,7 @@ impl App {
                 }
                 if correction != Correction::RenderChanged && !corrected.is_empty() {
                     let lines = Vec::from_iter(corrected.iter().map(|it| drift::describe(&it.target, &it.fields)));
-                    out.push(Effect::Warn(Failure::new("DriftCorrected", lines.join("; "))));
+                    out.push(Effect::Warn(Code::DriftCorrected.failure(lines.join("; "))));
                 }
                 correction == Correction::RenderChanged
             }

@@ -5,6 +5,7 @@ use super::{App, Task};
 use crate::effect::Effect;
 use crate::event::Failure;
 use crate::queue::Time;
+use crate::reason::Code;
 
 impl App {
     /// Why it is frozen. A deletion, and a suspension that has begun, go on regardless.
@@ -31,7 +32,7 @@ impl App {
         self.facts.frozen = if is_deferred {
             let hint =
                 "the application is suspended when its maintenance ends, unless the requirements are met by then";
-            Some(Failure::new("RequirementsUnmet", unmet.join("; ")).hint(hint))
+            Some(Code::RequirementsUnmet.failure(unmet.join("; ")).hint(hint))
         } else {
             self.requirements_unknown.clone().filter(|_| freezes)
         };

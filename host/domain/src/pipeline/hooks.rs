@@ -10,10 +10,11 @@ use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
 use crate::queue::{Entry, OnFailure, Queue, Time};
+use crate::reason::Code;
 use crate::status::Condition;
 
 /// Reason of a failure for want of a snapshot.
-pub const NOT_SYNCHRONISED: &str = "BindingNotSynchronised";
+pub const NOT_SYNCHRONISED: &str = Code::BindingNotSynchronised.as_str();
 
 /// What is told of a binding whose snapshot cannot be trusted.
 pub(crate) fn not_synchronised(hook: &str, binding: &str, why: &str) -> String {

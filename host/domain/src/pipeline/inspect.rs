@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::{App, Task};
 use crate::event::Failure;
 use crate::queue::{Entry, Time};
+use crate::reason::Code;
 use crate::requirement::REQUIREMENTS_UNKNOWN;
 use crate::status::{self, Condition, StatusCondition};
 
@@ -133,11 +134,11 @@ impl App {
     pub fn scheduling(&self) -> &'static str {
         match self.unmet.as_deref() {
             _ if self.removing => "Removing",
-            _ if self.frozen().is_some() && self.missing_settings().is_some() => "SettingsUnknown",
+            _ if self.frozen().is_some() && self.missing_settings().is_some() => Code::SettingsUnknown.as_str(),
             _ if self.frozen().is_some() => REQUIREMENTS_UNKNOWN,
             _ if self.id.is_global() && self.loaded.is_some() => "Scheduled",
             Some([]) if self.loaded.is_some() => "Scheduled",
-            Some([_, ..]) => "RequirementsUnmet",
+            Some([_, ..]) => Code::RequirementsUnmet.as_str(),
             _ => "Loading",
         }
     }
@@ -179,11 +180,14 @@ impl App {
         let (requirements, pending) = match self.scheduling() {
             "Loading" | REQUIREMENTS_UNKNOWN => (Condition::Unknown, Condition::True),
             state if self.unmet().is_empty() => (Condition::True, Condition::no(state, "")),
-            state => (Condition::no("RequirementsUnmet", &self.unmet().join("; ")), holds(!self.removing, state)),
+            state => (
+                Condition::no(Code::RequirementsUnmet.as_str(), &self.unmet().join("; ")),
+                holds(!self.removing, state),
+            ),
         };
         let hooks = match facts.failing_hooks.values().next() {
             Some(failing) if !matches!(facts.hooks, Condition::False { .. }) => {
-                Condition::no("EventHookFailed", &failing.failure.message)
+                Condition::no(Code::EventHookFailed.as_str(), &failing.failure.message)
             }
             _ => facts.hooks.clone(),
         };
@@ -194,7 +198,7 @@ impl App {
         let conditions = [
             ("ReadyOnFilesystem", facts.filesystem.clone()),
             ("Loaded", facts.loaded.clone()),
-            ("RequirementsMet", requirements),
+            (Code::RequirementsMet.as_str(), requirements),
             ("Pending", pending),
             ("Configured", facts.configured.clone()),
             ("HooksProcessed", hooks),

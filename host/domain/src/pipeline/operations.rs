@@ -6,6 +6,7 @@ use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::limits;
 use crate::queue::Time;
+use crate::reason::Code;
 use crate::status::Condition;
 
 impl App {
@@ -56,7 +57,7 @@ impl App {
             self.values_loop = 0;
         }
         if cause == Cause::SettingsChanged && self.facts.configured == Condition::True {
-            self.facts.configured = Condition::no("SettingsChanged", "the settings are not applied yet");
+            self.facts.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
         }
         self.interrupt(cause, out);
         self.begin_reconciliation(start);
@@ -105,16 +106,16 @@ impl App {
         let again = "once that is resolved, remove the annotation and set it again";
         if self.maintenance() {
             let why = format!("the {} is in maintenance: its objects are not reconciled", self.id.noun());
-            return Some(Failure::new("InMaintenance", why).hint(again));
+            return Some(Code::InMaintenance.failure(why).hint(again));
         }
         if self.is_suspending() || !self.unmet().is_empty() {
-            return Some(Failure::new("Suspended", "the requirements of the package are not met").hint(again));
+            return Some(Code::Suspended.failure("the requirements of the package are not met").hint(again));
         }
         if let Some(why) = self.frozen() {
             return Some(why.clone().hint(again));
         }
         if self.loaded.is_some() && !self.release {
-            return Some(Failure::new("NoRelease", "nothing was installed yet").hint(again));
+            return Some(Code::NoRelease.failure("nothing was installed yet").hint(again));
         }
         None
     }

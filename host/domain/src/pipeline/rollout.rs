@@ -3,20 +3,21 @@
 use super::{App, Task};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::queue::Time;
+use crate::reason::Code;
 use crate::status::{Condition, Probe};
 
 /// Failed attempts in a row after which an upgrade has failed.
 const ATTEMPTS: u32 = 2;
 /// Failures that say nothing about the version.
 const TRANSIENT: [&str; 10] = [
-    "ApiTimedOut",
-    "ApiUnreachable",
+    Code::ApiTimedOut.as_str(),
+    Code::ApiUnreachable.as_str(),
     "Conflict",
-    "InternalError",
+    Code::InternalError.as_str(),
     "Interrupted",
-    "NotLeader",
-    "ReleaseInProgress",
-    "ServiceUnavailable",
+    Code::NotLeader.as_str(),
+    Code::ReleaseInProgress.as_str(),
+    Code::ServiceUnavailable.as_str(),
     "Timeout",
     "TooManyRequests",
 ];

@@ -12,6 +12,7 @@ use crate::effect::{Cause, Effect, Signal};
 use crate::event::{Answer, Desired};
 use crate::hook::Stage;
 use crate::queue::{Position, Ticket, Time};
+use crate::reason::Code;
 use crate::requirement::Platform;
 
 /// The right of a module to carry out one order.
@@ -210,7 +211,7 @@ impl App {
                 progress = Progress::Prelude(ticket);
                 // The component would judge the defaults, and its no uninstalls.
                 if let Some(failure) = self.desired().and_then(Desired::without_settings).cloned() {
-                    self.facts.converged("SettingsInvalid", Some(&failure));
+                    self.facts.converged(Code::SettingsInvalid.as_str(), Some(&failure));
                     return self.end_turn(turn.ticket, Answer::Failed(failure), now, out);
                 }
                 out.push(Effect::CheckEnabled { ticket, platform: Arc::clone(platform) });
@@ -286,7 +287,11 @@ impl App {
         let Some((turn, _)) = self.turns.current.clone().filter(|(_, it)| *it == Progress::Prelude(ticket)) else {
             return;
         };
-        let reason = if turn.order == Order::EnsureCrds { "EnsureCRDsFailed" } else { "EnabledCheckFailed" };
+        let reason = if turn.order == Order::EnsureCrds {
+            Code::EnsureCRDsFailed.as_str()
+        } else {
+            Code::EnabledCheckFailed.as_str()
+        };
         let failure = failure_of(&answer);
         self.facts.converged(reason, failure.as_ref());
         self.end_turn(turn.ticket, failure.map_or(answer, Answer::Failed), now, out);

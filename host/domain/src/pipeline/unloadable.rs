@@ -3,13 +3,19 @@
 use super::{App, DeletionStep, Task};
 use crate::event::Failure;
 use crate::limits::{REMOVAL_LOAD_ATTEMPTS, TERMINATING_HOOK_ATTEMPTS};
+use crate::reason::Code;
 use crate::request::SKIP_DELETE_HOOKS;
 
 /// Reasons of a fetch that was answered, with "there is no such thing".
-const NOT_IN_CATALOGUE: [&str; 5] =
-    ["BadName", "BadVersion", "RepositoryNotFound", "PackageNotFound", "VersionNotFound"];
+const NOT_IN_CATALOGUE: [&str; 5] = [
+    Code::BadName.as_str(),
+    Code::BadVersion.as_str(),
+    Code::RepositoryNotFound.as_str(),
+    Code::PackageNotFound.as_str(),
+    Code::VersionNotFound.as_str(),
+];
 /// The reason of any failure to fetch or load a package while the application's namespace is being deleted.
-const NAMESPACE_TERMINATING: &str = "NamespaceTerminating";
+const NAMESPACE_TERMINATING: &str = Code::NamespaceTerminating.as_str();
 
 impl App {
     /// Why an installed application is deleted without its package, unless the user asked to skip the delete hooks.

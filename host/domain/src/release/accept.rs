@@ -14,6 +14,7 @@ use crate::grant::{
     INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, passes_for_record,
 };
 use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
+use crate::reason::Code;
 
 /// Rendered objects, sorted by what becomes of them.
 pub(super) struct Accepted {
@@ -40,7 +41,7 @@ pub(super) fn accept(
     let definitions = expand_lists(std::mem::take(&mut input.definitions), &mut problems);
     if rendered.len() + definitions.len() > OBJECTS_MAX {
         problems.push(Problem {
-            reason: "TooManyObjects".to_owned(),
+            reason: Code::TooManyObjects.as_str().to_owned(),
             source_file: "templates".to_owned(),
             what: format!("{} objects", rendered.len() + definitions.len()),
             why: format!("a release may have at most {OBJECTS_MAX}"),
@@ -144,7 +145,7 @@ impl Judge<'_> {
         let target = self.target(&mut object, &source)?;
         if !target.gvk.is_definition() {
             return Err(Problem {
-                reason: "BadManifest".to_owned(),
+                reason: Code::BadManifest.as_str().to_owned(),
                 source_file: source,
                 what: target.to_string(),
                 why: "only a CustomResourceDefinition may be in crds/".to_owned(),
@@ -156,7 +157,7 @@ impl Judge<'_> {
             false => Ok(()),
         });
         placed.map_err(|why| Problem {
-            reason: "BadManifest".to_owned(),
+            reason: Code::BadManifest.as_str().to_owned(),
             source_file: source.clone(),
             what: target.to_string(),
             why,
@@ -176,7 +177,7 @@ impl Judge<'_> {
             }
         };
         let problem = |why: String, hint: &str| Problem {
-            reason: "BadManifest".to_owned(),
+            reason: Code::BadManifest.as_str().to_owned(),
             source_file: source.clone(),
             what: target.to_string(),
             why,
@@ -228,11 +229,11 @@ impl Judge<'_> {
         };
         let mut target = ObjectRef::of(object).map_err(|bad| {
             let hint = "every object needs apiVersion, kind and metadata.name";
-            problem("BadManifest", describe(object), bad.to_string(), hint)
+            problem(Code::BadManifest.as_str(), describe(object), bad.to_string(), hint)
         })?;
         if let Some(why) = bad_object_name(&target) {
             let hint = "use a name that the API server accepts, such as 'web-2' or 'web.config'";
-            return Err(problem("BadManifest", target.to_string(), why.to_owned(), hint));
+            return Err(problem(Code::BadManifest.as_str(), target.to_string(), why.to_owned(), hint));
         }
         let application = self.input.application;
         if let Some(owner) = object.pointer("/metadata/labels").and_then(|labels| labels.get(INSTANCE_LABEL)?.as_str())
@@ -240,18 +241,18 @@ impl Judge<'_> {
             && owner != application.label()
         {
             let why = format!("its label {INSTANCE_LABEL} is that of module '{module}'");
-            return Err(problem("ForeignObject", target.to_string(), why, "remove the label"));
+            return Err(problem(Code::ForeignObject.as_str(), target.to_string(), why, "remove the label"));
         }
         if let Some(why) = belongs_to_host(application, &target, object) {
             let hint = "remove the object from the templates";
-            return Err(problem("HostObject", target.to_string(), why.to_owned(), hint));
+            return Err(problem(Code::HostObject.as_str(), target.to_string(), why.to_owned(), hint));
         }
         let kind = (target.gvk.group.clone(), target.gvk.kind.clone());
         // The cluster first: a definition that calls Namespace a namespaced kind must not get it past the grant.
         let Some(scope) = (self.scope_of)(&target.gvk).or_else(|| self.defined.get(&kind).copied()) else {
             let why = format!("the cluster does not serve {}", target.gvk);
             let hint = "install the CRD first, or add it to the package";
-            return Err(problem("KindNotServed", target.to_string(), why, hint));
+            return Err(problem(Code::KindNotServed.as_str(), target.to_string(), why, hint));
         };
         match scope {
             Scope::Namespaced => {
@@ -260,7 +261,7 @@ impl Judge<'_> {
                 } else if dns_label("namespace", &target.namespace).is_err() {
                     let why = "metadata.namespace is not a valid namespace name".to_owned();
                     return Err(problem(
-                        "BadManifest",
+                        Code::BadManifest.as_str(),
                         target.to_string(),
                         why,
                         "use at most 63 lower-case letters, digits and '-'",
@@ -268,7 +269,12 @@ impl Judge<'_> {
                 } else if !application.may_enter(&target.namespace) && !(self.outside_allowed)(&target) {
                     let own = application.namespace();
                     let why = format!("an application may only have objects in its namespace '{own}'");
-                    return Err(problem("ForeignNamespace", target.to_string(), why, "omit metadata.namespace"));
+                    return Err(problem(
+                        Code::ForeignNamespace.as_str(),
+                        target.to_string(),
+                        why,
+                        "omit metadata.namespace",
+                    ));
                 }
             }
             Scope::Cluster => {
@@ -278,14 +284,14 @@ impl Judge<'_> {
                     let kind = &target.gvk.kind;
                     let hint = format!("grant the package '{kind}' cluster-wide, or remove the object");
                     let why = "the kind is cluster-scoped".to_owned();
-                    return Err(problem("ClusterScopeNotGranted", target.to_string(), why, &hint));
+                    return Err(problem(Code::ClusterScopeNotGranted.as_str(), target.to_string(), why, &hint));
                 }
             }
         }
         if let Some(first) = self.in_crds.get(&key_of(&target)) {
             let why = format!("the object is also in {first}");
             let hint = "keep the CRD either in crds/ or in templates/";
-            return Err(problem("DuplicateObject", target.to_string(), why, hint));
+            return Err(problem(Code::DuplicateObject.as_str(), target.to_string(), why, hint));
         }
         Ok(target)
     }
@@ -383,7 +389,7 @@ fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Ren
             // An empty list may be rendered as null.
             None | Some(Value::Null) if object.get("kind").and_then(Value::as_str) == Some("List") => {}
             Some(_) if is_list => problems.push(Problem {
-                reason: "BadManifest".to_owned(),
+                reason: Code::BadManifest.as_str().to_owned(),
                 source_file: source,
                 what: describe(&object),
                 why: "items is not a list".to_owned(),

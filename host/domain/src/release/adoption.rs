@@ -2,6 +2,7 @@
 
 use crate::event::Failure;
 use crate::identity::ObjectRef;
+use crate::reason::Code;
 use crate::request::TAKE_OVER_ALLOW_CHANGES;
 
 mod changes;
@@ -28,7 +29,7 @@ pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(
         "Helm installed {first}{others}, but its release records are not in this namespace: the values and generated \
          passwords of that release are unknown"
     );
-    Err(Failure::new("AdoptionBlocked", message).hint(format!(
+    Err(Code::AdoptionBlocked.failure(message).hint(format!(
         "copy the release's Secrets sh.helm.release.v1.* into this namespace; or put its values and passwords into \
          spec.settings, and set the annotation {TAKE_OVER_ALLOW_CHANGES}: \"true\""
     )))

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::{Directives, ReleaseObject};
 use crate::event::Failure;
 use crate::identity::ObjectRef;
+use crate::reason::Code;
 
 /// Rules in one annotation.
 const RULES_MAX: usize = 200;
@@ -57,7 +58,7 @@ impl BadRules {
 /// # Errors
 /// What is wrong with it.
 pub fn read(text: &str) -> Result<Vec<Rule>, Failure> {
-    let bad = |message: String, hint: &str| Failure::new("BadFieldConflicts", message).hint(hint.to_owned());
+    let bad = |message: String, hint: &str| Code::BadFieldConflicts.failure(message).hint(hint.to_owned());
     let document: Value = match text.trim() {
         "" => Value::Null,
         text => barbless_yaml::from_str(text, serde_saphyr::Options::default())

@@ -7,6 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::ReleaseStatus;
+use crate::reason::Code;
 
 #[cfg(test)]
 mod tests;
@@ -108,10 +109,10 @@ impl Refusal {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::InProgress { .. } => "ReleaseInProgress",
-            Self::NoRelease => "NoRelease",
-            Self::AlreadyInstalled { .. } => "ReleaseExists",
-            Self::Uninstalled { .. } => "ReleaseUninstalled",
+            Self::InProgress { .. } => Code::ReleaseInProgress.as_str(),
+            Self::NoRelease => Code::NoRelease.as_str(),
+            Self::AlreadyInstalled { .. } => Code::ReleaseExists.as_str(),
+            Self::Uninstalled { .. } => Code::ReleaseUninstalled.as_str(),
         }
     }
 
@@ -239,7 +240,7 @@ impl NoSuchRevision {
     /// Stable reason in PascalCase.
     #[must_use]
     pub fn reason(&self) -> &'static str {
-        "NoSuchRevision"
+        Code::NoSuchRevision.as_str()
     }
 
     /// What to do about it.

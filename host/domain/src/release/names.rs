@@ -8,6 +8,7 @@ use super::workload::pod_template;
 use super::{HookEvent, Plan, ReleaseObject};
 use crate::event::Failure;
 use crate::identity::Gvk;
+use crate::reason::Code;
 
 /// Fields of a Pod template that allow no dot. `*` stands for every item of a list.
 const POD_FIELDS: [&str; 7] = [
@@ -52,7 +53,7 @@ pub fn check_release_name(plan: &Plan, name: &str, recorded: &[ReleaseObject], i
     } else {
         "add the line `releaseName: instance` to package.yaml"
     };
-    Err(Failure::new("InvalidReleaseName", format!(".Release.Name is {name:?}: {}", lines.join("; "))).hint(hint))
+    Err(Code::InvalidReleaseName.failure(format!(".Release.Name is {name:?}: {}", lines.join("; "))).hint(hint))
 }
 
 fn label_fields(gvk: &Gvk) -> Vec<String> {

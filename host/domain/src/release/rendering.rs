@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::event::Failure;
+use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, ROTATE_SECRETS};
 
 /// Reason code: the generated values of a release are missing.
-pub const VALUES_LOST: &str = "GeneratedValuesLost";
+pub const VALUES_LOST: &str = Code::GeneratedValuesLost.as_str();
 
 /// What the templates saw of the release. With the same context and the same inputs they give the same manifests.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -77,7 +78,8 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
 #[must_use]
 pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
     let message = format!("revision {revision} has values that were rotated since: {}", entries.join(", "));
-    Failure::new("RollbackUndoesRotation", message)
+    Code::RollbackUndoesRotation
+        .failure(message)
         .hint("set the version and the settings of that revision instead, which keeps the current values")
 }
 
@@ -87,7 +89,8 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
 pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
     let secret = format!("sh.helm.release.v1.{}.suspended", id.name());
     let message = format!("Secret {secret} has the generated values of a deleted application of package '{package}'");
-    Failure::new("ValuesOfAnotherPackage", message)
+    Code::ValuesOfAnotherPackage
+        .failure(message)
         .hint("use that package or another name; or delete the Secret, if no PVC needs its passwords any more")
 }
 

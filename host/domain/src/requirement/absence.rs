@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::{ModuleRequirement, Platform, Requirements};
 use crate::event::Failure;
+use crate::reason::Code;
 
 /// The reason in the conditions and Events of a frozen application or module.
-pub const REQUIREMENTS_UNKNOWN: &str = "RequirementsUnknown";
+pub const REQUIREMENTS_UNKNOWN: &str = Code::RequirementsUnknown.as_str();
 
 /// What is known about the modules that a [`Platform`] lacks. By default, nothing is.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::pattern::to_ecmascript;
 use crate::package::document::{Document, push, segments};
 use crate::package::{Problem, kind, nearest};
+use crate::reason::Code;
 
 /// Nodes of an expanded schema. The largest known is below 5 000; references can multiply.
 const NODES_MAX: usize = 20_000;
@@ -79,7 +80,7 @@ pub(super) fn expand(
             if described {
                 Ok(root)
             } else {
-                Err(vec![document.problem("BadSchema", "/type", "the root must be of type object")])
+                Err(vec![document.problem(Code::BadSchema.as_str(), "/type", "the root must be of type object")])
             }
         }
         _ => Err(expander.problems),
@@ -128,7 +129,7 @@ impl Expander<'_> {
             self.bytes += own_bytes(value);
         }
         if self.nodes > NODES_MAX || self.bytes > BYTES_MAX || depth > DEPTH_MAX {
-            if self.problems.iter().any(|problem| problem.reason == "SchemaTooLarge") {
+            if self.problems.iter().any(|problem| problem.reason == Code::SchemaTooLarge) {
                 return Value::Null;
             }
             let message = format!(
@@ -136,10 +137,15 @@ impl Expander<'_> {
                  more than {} MiB",
                 BYTES_MAX >> 20
             );
-            return self.report("SchemaTooLarge", pointer, message, None);
+            return self.report(Code::SchemaTooLarge.as_str(), pointer, message, None);
         }
         let Some(object) = value.as_object() else {
-            return self.report("BadSchema", pointer, format!("must be a schema, not {}", kind(value)), None);
+            return self.report(
+                Code::BadSchema.as_str(),
+                pointer,
+                format!("must be a schema, not {}", kind(value)),
+                None,
+            );
         };
         let referred = match object.get("$ref") {
             Some(reference) => self.reference(reference, pointer, depth),
@@ -176,12 +182,18 @@ impl Expander<'_> {
             } else {
                 let known: Vec<&str> = PLAIN.into_iter().chain(ONE).chain(NAMED).chain(MANY).collect();
                 let hint = nearest(key, &known).map(|nearest| format!("did you mean '{nearest}'?"));
-                self.report("UnknownKey", pointer, format!("the keyword '{key}' is not known"), hint);
+                self.report(Code::UnknownKey.as_str(), pointer, format!("the keyword '{key}' is not known"), hint);
             }
             pointer.truncate(length);
         }
-        if self.patterns > PATTERNS_MAX && !self.problems.iter().any(|problem| problem.reason == "TooManyPatterns") {
-            return self.report("TooManyPatterns", pointer, format!("has more than {PATTERNS_MAX} patterns"), None);
+        if self.patterns > PATTERNS_MAX && !self.problems.iter().any(|problem| problem.reason == Code::TooManyPatterns)
+        {
+            return self.report(
+                Code::TooManyPatterns.as_str(),
+                pointer,
+                format!("has more than {PATTERNS_MAX} patterns"),
+                None,
+            );
         }
         Value::Object(expanded)
     }
@@ -189,7 +201,7 @@ impl Expander<'_> {
     fn named(&mut self, value: &Value, pointer: &mut String, depth: usize) -> Value {
         let Some(object) = value.as_object() else {
             return self.report(
-                "BadSchema",
+                Code::BadSchema.as_str(),
                 pointer,
                 format!("must be an object of schemas, not {}", kind(value)),
                 None,
@@ -207,7 +219,7 @@ impl Expander<'_> {
 
     fn many(&mut self, value: &Value, pointer: &mut String, depth: usize) -> Value {
         let Some(items) = value.as_array().filter(|items| !items.is_empty()) else {
-            return self.report("BadSchema", pointer, "must be a list of at least one schema", None);
+            return self.report(Code::BadSchema.as_str(), pointer, "must be a list of at least one schema", None);
         };
         let length = pointer.len();
         let mut expanded = Vec::new();
@@ -223,17 +235,27 @@ impl Expander<'_> {
         let hint = "only references inside the file are supported, for example '#/definitions/name'";
         let path = reference.as_str().and_then(|text| text.strip_prefix('#')).filter(|path| segments(path).is_some());
         let Some(path) = path else {
-            self.report("BadReference", pointer, "the reference points outside the file", Some(hint.to_owned()));
+            self.report(
+                Code::BadReference.as_str(),
+                pointer,
+                "the reference points outside the file",
+                Some(hint.to_owned()),
+            );
             return None;
         };
         if self.references.iter().any(|open| open == path) {
             let message = format!("the reference '#{path}' is circular");
-            self.report("CircularReference", pointer, message, Some("spell out each level instead".to_owned()));
+            self.report(
+                Code::CircularReference.as_str(),
+                pointer,
+                message,
+                Some("spell out each level instead".to_owned()),
+            );
             return None;
         }
         let Some(target) = self.document.value.pointer(path) else {
             let message = format!("the reference '#{path}' cannot be resolved");
-            self.report("BadReference", pointer, message, None);
+            self.report(Code::BadReference.as_str(), pointer, message, None);
             return None;
         };
         self.references.push(path.to_owned());

@@ -16,6 +16,7 @@ use serde_json::Value;
 use super::one_line;
 use crate::package::Problem;
 use crate::package::document::{Document, join, on_deep_stack, push};
+use crate::reason::Code;
 
 /// Vendor extension with the rules.
 pub(super) const RULES: &str = "x-deckhouse-validations";
@@ -91,7 +92,7 @@ impl RuleTree {
                 let cost = rule.cost(value, old);
                 if cost > COST_MAX.min(*budget) {
                     let message = "the rule exceeds the CEL cost limit";
-                    let problem = Problem::new("RuleTooCostly", subject, pointer, message);
+                    let problem = Problem::new(Code::RuleTooCostly.as_str(), subject, pointer, message);
                     problems.push(problem.hint("use fewer nested loops, or limit the lists with maxItems"));
                     continue;
                 }
@@ -134,7 +135,7 @@ struct Compiler<'a> {
 
 impl Compiler<'_> {
     fn report(&mut self, pointer: &str, message: impl Into<String>) {
-        self.problems.push(self.document.problem("BadRule", pointer, message));
+        self.problems.push(self.document.problem(Code::BadRule.as_str(), pointer, message));
     }
 
     fn tree(&mut self, schema: &Value, pointer: &mut String) -> RuleTree {
@@ -170,7 +171,7 @@ impl Compiler<'_> {
                 && mentions(branches)
             {
                 let message = format!("rules are not allowed under '{keyword}'");
-                let problem = self.document.problem("BadRule", &join(pointer, keyword), message);
+                let problem = self.document.problem(Code::BadRule.as_str(), &join(pointer, keyword), message);
                 self.problems.push(problem.hint(format!("move them next to '{keyword}'")));
             }
         }
@@ -258,13 +259,15 @@ impl Rule {
     fn check(&self, this: &CelValue, old: Option<&CelValue>) -> Option<(&'static str, String)> {
         match self.execute(this, old) {
             Some(Ok(CelValue::Bool(true))) => None,
-            Some(Ok(CelValue::Bool(false))) => Some(("RuleViolated", self.message.clone())),
-            Some(Ok(_)) => Some(("RuleFailed", format!("{} (the rule did not return a boolean)", self.message))),
+            Some(Ok(CelValue::Bool(false))) => Some((Code::RuleViolated.as_str(), self.message.clone())),
+            Some(Ok(_)) => {
+                Some((Code::RuleFailed.as_str(), format!("{} (the rule did not return a boolean)", self.message)))
+            }
             // The evaluator's message may hold values, so only its kind is told.
             Some(Err(error)) => {
-                Some(("RuleFailed", format!("{} (evaluation error: {})", self.message, failure(&error))))
+                Some((Code::RuleFailed.as_str(), format!("{} (evaluation error: {})", self.message, failure(&error))))
             }
-            None => Some(("RuleFailed", "internal error while evaluating a rule".to_owned())),
+            None => Some((Code::RuleFailed.as_str(), "internal error while evaluating a rule".to_owned())),
         }
     }
 }

@@ -6,6 +6,7 @@ use super::{Blocker, Condition, Status, StatusCondition};
 use crate::effect::Cause;
 use crate::limits::BREAKER_FAILURES;
 use crate::pipeline::{App, Task};
+use crate::reason::Code;
 
 /// Whether waiting helps; each with a stable reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,10 +42,10 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     if app.is_removing() {
         // A cancelled task is from before the deletion.
         let failed = failure.is_some() && head.is_some_and(|it| !it.cancelled);
-        return if failed && !waits { stalled("DeletionFailed") } else { reconciling("Deleting") };
+        return if failed && !waits { stalled(Code::DeletionFailed.as_str()) } else { reconciling("Deleting") };
     }
     if !app.unmet().is_empty() {
-        return if facts.installed { stalled("Suspended") } else { reconciling("RequirementsUnmet") };
+        return if facts.installed { stalled("Suspended") } else { reconciling(Code::RequirementsUnmet.as_str()) };
     }
     if let Some(unapproved) = &facts.unapproved {
         return stalled(&unapproved.reason);
@@ -58,8 +59,8 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),
         _ if !facts.installed || facts.suspended => reconciling("Pending"),
-        _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling("SettingsChanged"),
-        _ if new_wish || facts.manifests != Condition::True => reconciling("ApplyingManifests"),
+        _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling(Code::SettingsChanged.as_str()),
+        _ if new_wish || facts.manifests != Condition::True => reconciling(Code::ApplyingManifests.as_str()),
         (_, Some(unhealthy)) if unhealthy.is_temporary => reconciling(unhealthy.reason),
         (_, Some(unhealthy)) => stalled(unhealthy.reason),
         _ if facts.awaits_health() => reconciling("Reconciling"),
@@ -107,15 +108,19 @@ impl Status {
     /// The Event of this status; steps on the way have none.
     #[must_use]
     pub fn milestone(&self) -> Option<Milestone> {
-        let in_maintenance = self.conditions.iter().any(|it| it.reason == "NoResourceReconciliation");
+        let in_maintenance = self.conditions.iter().any(|it| it.reason == Code::NoResourceReconciliation);
         let (warning, reason, message) = match &self.activity {
             Activity::Stalled(reason) => (true, reason.as_str(), self.summary.message.clone()),
-            Activity::Reconciling(reason) => match reason.as_str() {
-                "Deleting" => (false, "Deleting", "the application is being deleted".to_owned()),
-                reason @ ("RequirementsUnmet" | "Disabling") => (false, reason, self.summary.message.clone()),
+            Activity::Reconciling(reason) => match Code::parse(reason) {
+                Some(Code::Deleting) => (false, "Deleting", "the application is being deleted".to_owned()),
+                Some(Code::RequirementsUnmet | Code::Disabling) => {
+                    (false, reason.as_str(), self.summary.message.clone())
+                }
                 _ => return None,
             },
-            Activity::Current if in_maintenance => (false, "InMaintenance", "objects are not reconciled".to_owned()),
+            Activity::Current if in_maintenance => {
+                (false, Code::InMaintenance.as_str(), "objects are not reconciled".to_owned())
+            }
             Activity::Current => {
                 let (version, generation) = (self.current_version.as_ref()?, self.observed_generation);
                 (false, "Reconciled", format!("version {version} is ready (generation {generation})"))

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::health::{ApplicationHealth, INSPECT_TIP, ResourceHealth, Unhealthy};
 use crate::queue::Time;
+use crate::reason::Code;
 
 /// How long a workload may go without progress after it was available.
 const RECOVERY_DEADLINE: Duration = Duration::from_secs(60);
@@ -65,7 +66,7 @@ impl Availability {
         if let Some(message) = self.stalled() {
             return Unhealthy { reason: "Degraded", message, tip: Some(INSPECT_TIP), is_temporary: false, ..unhealthy };
         }
-        match self.workloads.keys().next().filter(|_| unhealthy.reason == "Reconciling") {
+        match self.workloads.keys().next().filter(|_| unhealthy.reason == Code::Reconciling) {
             None => unhealthy,
             Some(_) if self.is_rolling_out => Unhealthy { tip: Some("a rollout is in progress"), ..unhealthy },
             // The check's own message speaks of a rollout.

@@ -2,6 +2,7 @@
 
 use super::{Activity, Status, StatusCondition, Summary, progress, requests, shorten};
 use crate::pipeline::App;
+use crate::reason::Code;
 use crate::request::SKIP_DELETE_HOOKS;
 
 pub(super) fn of(app: &App) -> Status {
@@ -17,7 +18,7 @@ pub(super) fn of(app: &App) -> Status {
         Some(failure) => {
             summary.message += &format!("; {} failed: {}: {}", progress(app), failure.reason, failure.message);
             summary.tip = format!("to remove it without its hooks, annotate the Module with {SKIP_DELETE_HOOKS}=true");
-            Activity::Stalled("DisablingFailed".to_owned())
+            Activity::Stalled(Code::DisablingFailed.as_str().to_owned())
         }
         None => Activity::Reconciling(state.to_owned()),
     };

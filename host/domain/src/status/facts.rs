@@ -10,9 +10,10 @@ use crate::event::{Desired, Failure, Loaded, Recorded};
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
 use crate::queue::Time;
+use crate::reason::Code;
 use crate::release::tracking::Tracking;
 
-pub(super) const WAIT_FOR_READINESS: &str = "WaitForReadiness";
+pub(super) const WAIT_FOR_READINESS: &str = Code::WaitForReadiness.as_str();
 const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the settings or the version \
      change";
 
@@ -26,7 +27,7 @@ pub(crate) struct Failing {
 
 impl Default for Failing {
     fn default() -> Self {
-        Self { failure: Failure::new("Unknown", ""), times: 0 }
+        Self { failure: Code::Unknown.failure(""), times: 0 }
     }
 }
 
@@ -160,7 +161,7 @@ impl Facts {
             Probe::Passed => None,
             Probe::Pending => Some((WAIT_FOR_READINESS, format!("waiting for the readiness hook '{hook}'"), None)),
             Probe::Failed(why) => {
-                Some(("ReadinessProbeFailed", why.clone(), Some("the readiness hook runs periodically")))
+                Some((Code::ReadinessProbeFailed.as_str(), why.clone(), Some("the readiness hook runs periodically")))
             }
         })?;
         Some(Unhealthy { status: "False", reason, message, tip, is_temporary: true })
@@ -181,13 +182,13 @@ impl Facts {
 
     /// What was wrong with settings that are not wanted any more is forgotten.
     pub(crate) fn settings_are_valid(&mut self) {
-        if matches!(&self.configured, Condition::False { reason, .. } if reason == "SettingsInvalid") {
-            self.configured = Condition::no("SettingsChanged", "the settings are not applied yet");
+        if matches!(&self.configured, Condition::False { reason, .. } if reason == Code::SettingsInvalid) {
+            self.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
         }
     }
 
     pub(crate) fn enabled(&mut self) {
-        if matches!(&self.hooks, Condition::False { reason, .. } if reason == "HookInitializationFailed") {
+        if matches!(&self.hooks, Condition::False { reason, .. } if reason == Code::HookInitializationFailed) {
             self.hooks = Condition::Unknown;
         }
     }
@@ -203,7 +204,8 @@ impl Facts {
         } else if self.manifests.failure().is_some() {
             return;
         }
-        self.manifests = Condition::no("ApplyingManifests", "the objects of the package are being applied");
+        self.manifests =
+            Condition::no(Code::ApplyingManifests.as_str(), "the objects of the package are being applied");
     }
 
     fn forget_hook_failure(&mut self) {
@@ -220,7 +222,7 @@ impl Facts {
         self.manifests = Condition::True;
         // In maintenance the objects do not follow the settings.
         if self.held.is_some() {
-            self.configured = Condition::no("RolledBack", ROLLED_BACK);
+            self.configured = Condition::no(Code::RolledBack.as_str(), ROLLED_BACK);
         } else if !maintenance {
             self.configured = Condition::True;
         }
@@ -251,21 +253,23 @@ impl Facts {
         // Waiting for approval ends when the apply starts.
         self.last_failure = (failure.reason != APPROVAL_REQUIRED).then(|| failure.clone());
         match task {
-            Task::Deploy { .. } => self.filesystem = Condition::failed(reason_or("DownloadFailed", failure), failure),
-            Task::Load { .. } | Task::Switch(_) => {
-                self.loaded = Condition::failed(reason_or("LoadFromFilesystemFailed", failure), failure);
+            Task::Deploy { .. } => {
+                self.filesystem = Condition::failed(reason_or(Code::DownloadFailed.as_str(), failure), failure)
             }
-            Task::Configure => self.configured = Condition::failed("SettingsInvalid", failure),
-            Task::Enable(_) => self.hooks = Condition::failed("HookInitializationFailed", failure),
+            Task::Load { .. } | Task::Switch(_) => {
+                self.loaded = Condition::failed(reason_or(Code::LoadFromFilesystemFailed.as_str(), failure), failure);
+            }
+            Task::Configure => self.configured = Condition::failed(Code::SettingsInvalid.as_str(), failure),
+            Task::Enable(_) => self.hooks = Condition::failed(Code::HookInitializationFailed.as_str(), failure),
             Task::Run { at: RunAt::Before(_) | RunAt::After(_), .. }
             | Task::GlobalHook(..)
             | Task::Disable(DisableAt::Before(_) | DisableAt::After(_)) => {
-                self.hooks = Condition::failed("HookFailed", failure);
+                self.hooks = Condition::failed(Code::HookFailed.as_str(), failure);
             }
             Task::Run { .. } | Task::Rollback(_) => {
                 // The status shows a hook's failure first, but this one is newer.
                 self.forget_hook_failure();
-                self.manifests = Condition::failed("ManifestsApplyFailed", failure);
+                self.manifests = Condition::failed(Code::ManifestsApplyFailed.as_str(), failure);
             }
             Task::Requirements | Task::Disable(_) | Task::CheckDrift | Task::Remove { .. } => {}
         }

@@ -9,9 +9,10 @@ use super::policy::{Mode, Policy};
 use crate::catalogue::signature::VERIFIED;
 use crate::catalogue::{Published, VersionId, metadata};
 use crate::event::Failure;
+use crate::reason::Code;
 use crate::requirement::{Constraint, Platform, Requirements};
 
-pub(super) const UPDATE_BLOCKED: &str = "UpdateBlocked";
+pub(super) const UPDATE_BLOCKED: &str = Code::UpdateBlocked.as_str();
 
 /// What an update needs to know of an ApplicationPackageVersion.
 #[derive(Debug, Clone, PartialEq)]

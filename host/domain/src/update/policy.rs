@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::catalogue::text;
 use crate::event::Failure;
+use crate::reason::Code;
 use crate::requirement::Constraint;
 
 /// How long an upgrade is observed by default.
@@ -103,7 +104,7 @@ impl UpdateSpec {
 
 impl Policy {
     fn of(update: &Value) -> Result<Self, Failure> {
-        let bad = |why: String, hint: &str| Failure::new("BadUpdatePolicy", why).hint(hint);
+        let bad = |why: String, hint: &str| Code::BadUpdatePolicy.failure(why).hint(hint);
         if update["blockOnAlerts"]["enabled"] == true {
             return Err(bad("blockOnAlerts is not supported, so nothing is updated".into(), "remove blockOnAlerts"));
         }

@@ -8,6 +8,7 @@ use super::{Review, WebhookKind, bare, group_of};
 use crate::event::Failure;
 use crate::hook::HookDeclaration;
 use crate::limits::{CONVERSION_BATCH_BYTES, CONVERSION_BYTES};
+use crate::reason::Code;
 use crate::run::Sum;
 
 /// A conversion under way.
@@ -50,7 +51,7 @@ impl<'a> Chain<'a> {
         mut request: Value,
     ) -> Result<Self, Failure> {
         let Some(Value::Array(objects)) = request.get_mut("objects").map(Value::take) else {
-            return Err(Failure::new("BadReview", "the request has no objects"));
+            return Err(Code::BadReview.failure("the request has no objects"));
         };
         let desired = bare(crd_name, request["desiredAPIVersion"].as_str().unwrap_or_default());
         let mut into: BTreeMap<&str, Vec<Step<'a>>> = BTreeMap::new();
@@ -72,7 +73,7 @@ impl<'a> Chain<'a> {
         }
         if let Some(from) = objects.iter().map(|it| version(crd_name, it)).find(|it| !reached.contains(it)) {
             let message = format!("no hook converts {crd_name} from {from:.63} to {desired:.63}");
-            return Err(Failure::new("NoConversion", message).hint("declare the missing step in a conversion binding"));
+            return Err(Code::NoConversion.failure(message).hint("declare the missing step in a conversion binding"));
         }
         Ok(Self { crd_name, steps, objects: objects.into_iter().map(sized).collect(), lent: Vec::new() })
     }
@@ -112,7 +113,7 @@ impl<'a> Chain<'a> {
         }
         if self.objects.iter().map(|(_, bytes)| bytes).sum::<usize>() > CONVERSION_BYTES {
             let message = format!("the converted objects exceed {CONVERSION_BYTES} bytes");
-            return Err(Failure::new("ReviewTooLarge", message).hint("list them in pages"));
+            return Err(Code::ReviewTooLarge.failure(message).hint("list them in pages"));
         }
         Ok(())
     }
@@ -133,13 +134,13 @@ pub fn check<'a>(hooks: impl IntoIterator<Item = &'a HookDeclaration>, definitio
         for binding in hook.conversions() {
             let place = format!("hook '{}', binding '{}': {}", hook.name, binding.name, binding.crd_name);
             let Some(definition) = definitions.iter().find(|it| it["metadata"]["name"] == binding.crd_name) else {
-                let failure = Failure::new("ForeignDefinition", format!("{place} is not in crds/"));
+                let failure = Code::ForeignDefinition.failure(format!("{place} is not in crds/"));
                 return Err(failure.hint("a module converts only the resources that it defines"));
             };
             let has =
                 |name| definition["spec"]["versions"].as_array().into_iter().flatten().any(|it| it["name"] == name);
             if let Some(version) = binding.steps().flat_map(<[&str; 2]>::from).find(|it| !has(*it)) {
-                let failure = Failure::new("BadConversion", format!("{place} has no version {version}"));
+                let failure = Code::BadConversion.failure(format!("{place} has no version {version}"));
                 return Err(failure.hint("add the version to the CRD, or remove the step"));
             }
         }
@@ -156,7 +157,7 @@ pub fn successor(definition: &Value) -> Result<Value, Failure> {
         Value::Null if definition["spec"]["versions"].get(1).is_some() => {
             let message =
                 format!("{} has several versions, and no hook converts them any more", definition["metadata"]["name"]);
-            Err(Failure::new("ConversionDropped", message).hint("keep the binding, or set spec.conversion in crds/"))
+            Err(Code::ConversionDropped.failure(message).hint("keep the binding, or set spec.conversion in crds/"))
         }
         Value::Null => Ok(json!({"strategy": "None"})),
         own => Ok(own.clone()),

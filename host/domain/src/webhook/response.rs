@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::Reply;
 use crate::event::Failure;
 use crate::package::document::join;
+use crate::reason::Code;
 
 /// What became of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,7 +85,7 @@ impl Response {
             Self::Denied(message) => refused(403, "Forbidden", message),
             Self::Skipped => json!({"allowed": true}),
             Self::Ignored(failure) => json!({"allowed": true, "warnings": warned(&[told(failure)])}),
-            Self::Failed(failure) => refused(500, "InternalError", told(failure)),
+            Self::Failed(failure) => refused(500, Code::InternalError.as_str(), told(failure)),
             Self::Converted(objects) => {
                 Value::from_iter([("result", json!({"status": "Success"})), ("convertedObjects", objects.into())])
             }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use barbless_domain::reason::Code;
 use barbless_template::{Files, IgnoreRules, Limits, unpack};
 
 use super::chart::is_for_development;
@@ -47,7 +48,9 @@ pub fn read(path: &Path, selection: Selection) -> Result<Files, Report> {
 fn archive(path: &Path) -> Result<Files, Report> {
     let place = path.display().to_string();
     let bytes = read_bounded(path, CHART_BYTES).map_err(|report| report.at(place.clone()))?;
-    unpack(&bytes, &Limits::default()).map(Files).map_err(|message| Report::new("ChartInvalid", message).at(place))
+    unpack(&bytes, &Limits::default())
+        .map(Files)
+        .map_err(|message| Report::new(Code::ChartInvalid.as_str(), message).at(place))
 }
 
 /// Visits the files of a folder, each with its path on disk and in the chart.
@@ -58,13 +61,13 @@ pub fn walk(
 ) -> Result<(), Report> {
     let unreadable = |at: &Path| {
         let place = at.display().to_string();
-        move |error: std::io::Error| Report::new("ChartUnreadable", error.to_string()).at(place)
+        move |error: std::io::Error| Report::new(Code::ChartUnreadable.as_str(), error.to_string()).at(place)
     };
     let ignored = root.join(".helmignore");
     let rules = if ignored.is_file() {
         let text = read_bounded(&ignored, FILE_BYTES)?;
         IgnoreRules::parse(&barbless_yaml::decode_lossy(&text))
-            .map_err(|message| Report::new("ChartInvalid", message).at(ignored.display().to_string()))?
+            .map_err(|message| Report::new(Code::ChartInvalid.as_str(), message).at(ignored.display().to_string()))?
     } else {
         IgnoreRules::default()
     };
@@ -75,7 +78,7 @@ pub fn walk(
             let path = entry.map_err(unreadable(&at))?.path();
             let place = path.display().to_string();
             let Some(name) = path.file_name().and_then(|name| name.to_str()) else {
-                return Err(Report::new("BadPath", "the name is not UTF-8").at(place));
+                return Err(Report::new(Code::BadPath.as_str(), "the name is not UTF-8").at(place));
             };
             let inner = format!("{prefix}{name}");
             // Without following a link that is ignored anyway.
@@ -92,7 +95,7 @@ pub fn walk(
             }
             let real = path.canonicalize().map_err(unreadable(&path))?;
             if !real.starts_with(&real_root) {
-                return Err(Report::new("ChartLink", "the symlink points outside the chart")
+                return Err(Report::new(Code::ChartLink.as_str(), "the symlink points outside the chart")
                     .at(place)
                     .hint("replace the symlink with its target, or list it in .helmignore"));
             }
@@ -100,7 +103,7 @@ pub fn walk(
             if facts.is_dir() {
                 if depth >= DEPTH {
                     return Err(Report::new(
-                        "ChartTooDeep",
+                        Code::ChartTooDeep.as_str(),
                         format!("folders are nested more than {DEPTH} levels deep"),
                     )
                     .at(place));
@@ -109,7 +112,7 @@ pub fn walk(
             } else if facts.is_file() {
                 visit(&real, &inner)?;
             } else {
-                return Err(Report::new("ChartOddFile", "neither a file nor a folder").at(place));
+                return Err(Report::new(Code::ChartOddFile.as_str(), "neither a file nor a folder").at(place));
             }
         }
     }

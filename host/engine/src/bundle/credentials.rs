@@ -1,6 +1,7 @@
 //! Keeps an author's credentials out of a published chart. Unlike other packages, a chart includes hidden files.
 
 use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
 
 use crate::redaction::patterns::find_private_key;
 use crate::report::Report;
@@ -30,8 +31,11 @@ pub fn check(chart: &PackageSource) -> Result<(), Report> {
     if found.is_empty() {
         return Ok(());
     }
-    Err(Report::new("SensitiveFiles", format!("these files usually hold credentials: {}", found.join(", ")))
-        .hint("list them in .helmignore, or publish them with --include-sensitive-files"))
+    Err(Report::new(
+        Code::SensitiveFiles.as_str(),
+        format!("these files usually hold credentials: {}", found.join(", ")),
+    )
+    .hint("list them in .helmignore, or publish them with --include-sensitive-files"))
 }
 
 fn is_sensitive(path: &str, bytes: &[u8]) -> bool {

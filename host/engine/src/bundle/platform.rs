@@ -6,6 +6,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
 use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, bundle_of, switch_files, with_manifest};
 use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, PackageSource, Problem};
+use barbless_domain::reason::Code;
 
 use crate::report::{Exit, Report, failure_of};
 
@@ -24,7 +25,7 @@ pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, R
         bytes += source.iter().map(|(_, file)| file.len()).sum::<usize>();
         if bytes > PLATFORM_BYTES {
             let message = format!("its modules have more than {PLATFORM_BYTES} bytes");
-            return Err(Report::new("PlatformTooLarge", message).at(dir.display().to_string()));
+            return Err(Report::new(Code::PlatformTooLarge.as_str(), message).at(dir.display().to_string()));
         }
         if path == dir.join(GLOBAL_HOOKS) {
             files.global = source;
@@ -48,7 +49,8 @@ pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, R
 /// Reads `modules/values.yaml` and the values files of all bundles.
 pub fn read_switches(dir: &Path) -> Result<PackageSource, Report> {
     let modules = dir.join(MODULES);
-    let unreadable = |error: std::io::Error| Report::of("NoModules", &error).at(modules.display().to_string());
+    let unreadable =
+        |error: std::io::Error| Report::of(Code::NoModules.as_str(), &error).at(modules.display().to_string());
     let ([common, _], mut files) = (switch_files(""), PackageSource::new());
     for entry in modules.read_dir().map_err(unreadable)? {
         let file = format!("{MODULES}/{}", entry.map_err(unreadable)?.file_name().to_string_lossy());
@@ -68,7 +70,7 @@ pub fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
     let place = modules.display().to_string();
     let none = |why: String| {
         let hint = "pass the folder that holds modules/NAME/; if it is a mount, check the volume";
-        Report::new("NoModules", why).at(&place).hint(hint)
+        Report::new(Code::NoModules.as_str(), why).at(&place).hint(hint)
     };
     let mut found = Vec::new();
     for entry in modules.read_dir().map_err(|error| none(error.to_string()))? {
@@ -78,7 +80,11 @@ pub fn packages(dir: &Path) -> Result<Vec<PathBuf>, Report> {
             found.push(entry.path());
         }
         if found.len() > MODULES_PER_PLATFORM {
-            return Err(Report::new("TooManyModules", format!("more than {MODULES_PER_PLATFORM} modules")).at(&place));
+            return Err(Report::new(
+                Code::TooManyModules.as_str(),
+                format!("more than {MODULES_PER_PLATFORM} modules"),
+            )
+            .at(&place));
         }
     }
     if found.is_empty() {
@@ -108,7 +114,7 @@ pub fn around(folder: &Path) -> Option<(PathBuf, String)> {
 /// Reads a package that a command was pointed at. A part of a platform needs no manifest.
 pub fn read_package(folder: &Path) -> Result<PackageSource, Report> {
     if is_platform(folder) {
-        return Err(Report::new("NoPackage", "this is a platform, and the command takes one package")
+        return Err(Report::new(Code::NoPackage.as_str(), "this is a platform, and the command takes one package")
             .at(folder.display().to_string())
             .hint("pass its global-hooks/ or a folder of its modules/; barbless dev runs all of it")
             .exit(Exit::Usage));

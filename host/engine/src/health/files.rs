@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use barbless_domain::reason::Code;
 use barbless_health::{Checks, ConfigError, Configuration, Language, Luau};
 use serde_json::Value;
 
@@ -36,7 +37,7 @@ pub fn checks(args: &HealthChecks) -> Result<Checks, Report> {
 }
 
 fn bad(error: ConfigError) -> Report {
-    Report::new("BadHealthCheck", error.message).at(error.place).hint(error.hint)
+    Report::new(Code::BadHealthCheck.as_str(), error.message).at(error.place).hint(error.hint)
 }
 
 fn languages(folder: &Path) -> impl Iterator<Item = Language> {
@@ -76,18 +77,20 @@ fn add_subfolders(prefix: &str, folder: &Path, found: &mut Vec<(String, PathBuf)
 }
 
 fn no_checks(folder: &Path, why: &str) -> Report {
-    Report::new("NoHealthChecks", why)
+    Report::new(Code::NoHealthChecks.as_str(), why)
         .at(folder.display().to_string())
         .hint("pass the folder that contains <group>/<Kind>/health.lua")
 }
 
 pub fn text(path: &Path) -> Result<String, Report> {
     let bytes = bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(path.display().to_string()))?;
-    barbless_yaml::decode(&bytes).map(String::from).map_err(|error| malformed("NotUtf8", path, error.to_string()))
+    barbless_yaml::decode(&bytes)
+        .map(String::from)
+        .map_err(|error| malformed(Code::NotUtf8.as_str(), path, error.to_string()))
 }
 
 pub fn manifests(path: &Path) -> Result<Vec<Value>, Report> {
-    barbless_health::manifests(&text(path)?).map_err(|why| malformed("BadYaml", path, why))
+    barbless_health::manifests(&text(path)?).map_err(|why| malformed(Code::BadYaml.as_str(), path, why))
 }
 
 pub fn malformed(code: &str, path: &Path, why: impl Into<String>) -> Report {

@@ -9,6 +9,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use barbless_domain::reason::Code;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use kube::config::AuthInfo;
@@ -33,7 +34,7 @@ pub(crate) async fn refresh(user: &mut AuthInfo, files: &[PathBuf]) -> Result<()
         return Ok(());
     }
     refresh_and_save(settings, files).await.map_err(|error| {
-        let report = Report::of("BadKubeconfig", &*error).hint("log in again, or run a kubectl command");
+        let report = Report::of(Code::BadKubeconfig.as_str(), &*error).hint("log in again, or run a kubectl command");
         Report { message: format!("cannot refresh the OIDC token: {}", report.message), ..report }
     })
 }

@@ -7,6 +7,7 @@ use barbless_domain::converge::Scheduler;
 use barbless_domain::metrics::Value;
 use barbless_domain::pipeline::App;
 use barbless_domain::queue::Queue;
+use barbless_domain::reason::Code;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
@@ -49,7 +50,7 @@ impl Gauges {
                 application,
                 ("namespace", id.namespace()),
                 ("name", id.name()),
-                ("state", "NoResourceReconciliation"),
+                ("state", Code::NoResourceReconciliation.as_str()),
             ];
             self.add(MAINTENANCE, &labels, 1.0);
         }

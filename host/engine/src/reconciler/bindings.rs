@@ -14,6 +14,7 @@ use barbless_domain::limits::{
     CHANGES_PER_RUN, FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, SYNCHRONISATION_WAIT, WATCH_INTERRUPTED, WATCH_QUIET,
 };
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
+use barbless_domain::reason::Code;
 use barbless_domain::run::SnapshotState;
 use barbless_domain::schedule::{Agenda, Schedule, Zone};
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
@@ -168,7 +169,7 @@ async fn begin(
         tokio::select! {
             result = synced => if result.is_err() {
                 let message = format!("the watch of binding '{name}' ended");
-                return Err(Answer::Failed(Failure::new("InternalError", message)));
+                return Err(Answer::Failed(Code::InternalError.failure(message)));
             },
             () = token.cancelled() => return Err(Answer::Cancelled),
             () = tokio::time::sleep_until(deadline) => {
@@ -463,7 +464,7 @@ impl Watched {
                 if retries.failed(object) {
                     let trouble = Trouble::of_filter(object, &reason);
                     let message = format!("binding '{hook}/{}': {}", binding.name, trouble.text());
-                    bindings.env.warn(Failure::new("FilterFailed", message)).await;
+                    bindings.env.warn(Code::FilterFailed.failure(message)).await;
                 }
                 Ok(self.with_store(|store| store.fallback(object, binding.keep_full_objects)).flatten())
             }

@@ -6,6 +6,7 @@ use barbless_cluster::{Cluster, EventType};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::Denial;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use jiff::Timestamp;
 
 use self::auto_grant::Purpose;
@@ -72,7 +73,7 @@ impl Environment {
 
 /// The failure that an unsuccessful answer stands for.
 pub fn into_failure(answer: &Answer) -> Failure {
-    answer.failure().cloned().unwrap_or_else(|| Failure::new("Interrupted", "it was interrupted"))
+    answer.failure().cloned().unwrap_or_else(|| Code::Interrupted.failure("it was interrupted"))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]

@@ -13,6 +13,7 @@ use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
+use barbless_domain::reason::Code;
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
@@ -157,7 +158,7 @@ impl Refusal {
                     PartialResult(results)
                 );
                 let hint = "check that the API server responds, or request fewer operations per run";
-                Self::Late(Failure::new("HookNotSettled", message).hint(hint))
+                Self::Late(Code::HookNotSettled.failure(message).hint(hint))
             }
             Interruption::Stopped(cause) => Self::Stopped(format!("{cause}: {}", PartialResult(results))),
         }

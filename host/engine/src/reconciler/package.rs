@@ -9,6 +9,7 @@ use barbless_domain::grant::Grant;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_helm_values;
 use barbless_domain::values::{Computed, Patches, Values, digest};
@@ -74,7 +75,7 @@ impl Packages {
 
     /// The active package. It is a bug if an effect needs one and there is none.
     pub(crate) fn current(&self) -> Result<Arc<LoadedPackage>, Failure> {
-        self.data().current.clone().ok_or_else(|| Failure::new("InternalError", "no package is active"))
+        self.data().current.clone().ok_or_else(|| Code::InternalError.failure("no package is active"))
     }
 
     /// The values and the effective settings, if there are any yet.
@@ -155,7 +156,7 @@ impl LoadedPackage {
     pub(crate) fn component(&self, hook: &str) -> Result<&Arc<LinkedComponent>, Failure> {
         self.components
             .get(hook)
-            .ok_or_else(|| Failure::new("InternalError", format!("no component has a hook '{hook}'")))
+            .ok_or_else(|| Code::InternalError.failure(format!("no component has a hook '{hook}'")))
     }
 
     /// The hook of this name.

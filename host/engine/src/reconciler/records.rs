@@ -5,6 +5,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::input::Intent;
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
@@ -21,7 +22,7 @@ pub fn signing_name(id: &ApplicationId) -> String {
 pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
     let id = &env.id;
     let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.name());
-    Failure::new("RecordNotAuthentic", message).hint(format!(
+    Code::RecordNotAuthentic.failure(message).hint(format!(
         "restore the record, or the operator's key; to trust the record, review it with `helm get all`, run `kubectl \
          annotate secret {RECORD_KEY_SECRET} {SIGN_RECORDS}={}` in the operator's namespace, and restart the operator",
         signing_name(id)

@@ -9,6 +9,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{Interception, Scope, Verb};
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_domain::webhook::registration::Endpoint;
 use barbless_domain::webhook::{WebhookKind, conversion};
@@ -46,7 +47,8 @@ impl Webhooks {
 
 fn endpoint(env: &Environment) -> Result<Endpoint, Failure> {
     env.instance.registrar.as_ref().and_then(|it| it.endpoint()).ok_or_else(|| {
-        Failure::new("WebhooksNeedHttps", "the module has webhook bindings, and the operator has no HTTPS server")
+        Code::WebhooksNeedHttps
+            .failure("the module has webhook bindings, and the operator has no HTTPS server")
             .hint("start the operator with --secure-listen")
     })
 }
@@ -126,7 +128,8 @@ async fn interception(
         Some((gvk, scope)) => {
             Interception::of(&webhooks.env.id, &package.grant, kind, &gvk, plural, scope).map_err(denied)
         }
-        None => Err(Failure::new("KindNotServed", format!("the cluster has no resource {plural} in group {group:?}"))
+        None => Err(Code::KindNotServed
+            .failure(format!("the cluster has no resource {plural} in group {group:?}"))
             .hint("add its CRD to crds/, or require the module that provides it")),
     })
 }

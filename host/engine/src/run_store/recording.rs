@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use barbless_domain::external::Exchange;
 use barbless_domain::limits::{LimitOverrides, RECORD_INPUT_BYTES};
+use barbless_domain::reason::Code;
 use barbless_domain::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -49,7 +50,7 @@ impl Recording {
 
     /// The error for a run whose input is not kept.
     pub fn not_kept(run: u64) -> Report {
-        Report::new("InputNotKept", format!("the inputs of run {run} are not kept")).hint(format!(
+        Report::new(Code::InputNotKept.as_str(), format!("the inputs of run {run} are not kept")).hint(format!(
             "inputs of webhooks and those of more than {} MiB are not kept, and the oldest are deleted to make room; an \
              operator keeps none without --data-dir. A filter on the bindings makes snapshots smaller",
             RECORD_INPUT_BYTES >> 20

@@ -5,6 +5,7 @@ use std::fmt;
 
 use barbless_domain::admission::Review;
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::nodes::Nodes;
 use serde::{Deserialize, Serialize};
@@ -126,7 +127,7 @@ impl RawReview {
         if new > SPEC_NODES || new + old > ALL_NODES {
             let message =
                 format!("the spec has more than {SPEC_NODES} nodes, or {ALL_NODES} with the previous settings");
-            return Err(Failure::new("SpecTooLarge", message).hint("move bulk data to a ConfigMap"));
+            return Err(Code::SpecTooLarge.failure(message).hint("move bulk data to a ConfigMap"));
         }
         Ok(new + old)
     }
@@ -153,7 +154,7 @@ fn text(raw: &Raw) -> &str {
 }
 
 fn malformed(error: impl fmt::Display) -> Failure {
-    Failure::new("BadReview", error.to_string())
+    Code::BadReview.failure(error.to_string())
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 use barbless_cluster::{Access, Cluster, User};
 use barbless_domain::admission::Decision;
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use barbless_domain::settings_from::{SETTINGS_FROM, SOURCES_MAX, SettingsSource};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -17,8 +18,7 @@ pub(super) async fn authorize(
 ) -> Result<Decision, Failure> {
     let sources = Option::<Vec<SettingsSource>>::deserialize(&application["spec"]["settingsFrom"]);
     let sources = sources.ok().map(Option::unwrap_or_default).filter(|it| it.len() <= SOURCES_MAX);
-    let sources =
-        sources.ok_or_else(|| Failure::new("BadReview", format!("{SETTINGS_FROM} does not match the CRD")))?;
+    let sources = sources.ok_or_else(|| Code::BadReview.failure(format!("{SETTINGS_FROM} does not match the CRD")))?;
     let mut decision = Decision::default();
     for (index, source) in sources.iter().enumerate() {
         if let Err(failure) = check(cluster, user, namespace, source).await {
@@ -35,11 +35,11 @@ async fn check(cluster: &Cluster, user: &User, namespace: &str, source: &Setting
     match cluster.review_access(user, access).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(source
-            .failure("SettingsSourceForbidden", &format!("user '{}' may not get it", user.username))
+            .failure(Code::SettingsSourceForbidden.as_str(), &format!("user '{}' may not get it", user.username))
             .hint("changing the version, the settings or their sources requires access to every source")),
         Err(error) => Err(Failure {
             retry_after_ms: Some(1000),
-            ..source.failure("AccessReviewFailed", &error.chain()).hint("try again")
+            ..source.failure(Code::AccessReviewFailed.as_str(), &error.chain()).hint("try again")
         }),
     }
 }

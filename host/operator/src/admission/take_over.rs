@@ -6,6 +6,7 @@ use barbless_cluster::{Access, User};
 use barbless_domain::admission::{Decision, Review};
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 
 use crate::shared::Shared;
 
@@ -28,14 +29,13 @@ pub(super) async fn refusal(shared: &Shared, user: &User, namespace: &str, revie
                  '{namespace}'",
                 user.username
             );
-            Failure::new("TakeOverForbidden", message).hint(
+            Code::TakeOverForbidden.failure(message).hint(
                 "ask a user who may, or set `takeOver: true` in the package's grant in the operator's configuration",
             )
         }
-        Err(error) => Failure {
-            retry_after_ms: Some(1000),
-            ..Failure::new("AccessReviewFailed", error.chain()).hint("try again")
-        },
+        Err(error) => {
+            Failure { retry_after_ms: Some(1000), ..Code::AccessReviewFailed.failure(error.chain()).hint("try again") }
+        }
     };
     let mut decision = Decision::default();
     decision.refuse(&field, failure);

@@ -9,6 +9,7 @@ use std::io::{self, Read};
 use barbless_domain::deckhouse::ignored::HookScan;
 use barbless_domain::event::Failure;
 use barbless_domain::package::{FILES_MAX, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::{self, DEPTH, PACKAGE_BYTES};
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
@@ -56,10 +57,11 @@ pub(super) fn unpack_chart(archive: &[u8]) -> Result<PackageSource, Failure> {
     let mut tree = Tree { files: BTreeMap::new(), bytes_left: PACKAGE_BYTES, entries: 0 };
     tree.add(archive)?;
     for (path, bytes) in std::mem::take(&mut tree.files) {
-        let (_, inner) =
-            path.split_once('/').ok_or_else(|| refuse("BadPath", &path, "is outside the chart's folder"))?;
+        let (_, inner) = path
+            .split_once('/')
+            .ok_or_else(|| refuse(Code::BadPath.as_str(), &path, "is outside the chart's folder"))?;
         if tree.files.insert(inner.to_owned(), bytes).is_some() {
-            return Err(refuse("DuplicateFile", inner, "appears twice"));
+            return Err(refuse(Code::DuplicateFile.as_str(), inner, "appears twice"));
         }
     }
     package_of(tree)
@@ -76,12 +78,12 @@ fn package_of(mut tree: Tree) -> Result<PackageSource, Failure> {
     }
     let mut folded = BTreeSet::new();
     if let Some(path) = tree.files.keys().find(|path| !folded.insert(path.to_lowercase())) {
-        return Err(refuse("DuplicateFile", path, "differs from another file in case only"));
+        return Err(refuse(Code::DuplicateFile.as_str(), path, "differs from another file in case only"));
     }
     let mut source = PackageSource::new();
     for (path, bytes) in tree.files {
         if path.match_indices('/').any(|(end, _)| folded.contains(&path[..end].to_lowercase())) {
-            return Err(refuse("DuplicateFile", &path, "is below a file"));
+            return Err(refuse(Code::DuplicateFile.as_str(), &path, "is below a file"));
         }
         source.insert(&path, bytes).map_err(|problem| refuse(&problem.reason, &path, &problem.message))?;
     }
@@ -96,8 +98,7 @@ struct Tree {
 
 impl Tree {
     fn add(&mut self, layer: &[u8]) -> Result<(), Failure> {
-        let broken =
-            |error: io::Error| Failure::new("BadArchive", format!("a layer cannot be read: {error}")).hint(HINT);
+        let broken = |error: io::Error| Code::BadArchive.failure(format!("a layer cannot be read: {error}")).hint(HINT);
         let inner: Box<dyn Read> = match layer {
             [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(layer)),
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(zstd::Frames::new(layer)),
@@ -121,25 +122,27 @@ impl Tree {
             self.entries += 1;
             let objection = match header.entry_type() {
                 _ if self.entries > ENTRIES => {
-                    Some(("TooManyFiles", format!("exceeds the limit of {ENTRIES} entries")))
+                    Some((Code::TooManyFiles.as_str(), format!("exceeds the limit of {ENTRIES} entries")))
                 }
                 EntryType::Directory | EntryType::XGlobalHeader => continue,
-                EntryType::Symlink | EntryType::Link => Some(("PackageLink", "is a link".to_owned())),
+                EntryType::Symlink | EntryType::Link => Some((Code::PackageLink.as_str(), "is a link".to_owned())),
                 kind if kind != EntryType::Regular || is_sparse => {
-                    Some(("PackageOddFile", "is not a regular file".to_owned()))
+                    Some((Code::PackageOddFile.as_str(), "is not a regular file".to_owned()))
                 }
                 _ if header.mode().map_err(broken)? & 0o6000 != 0 => {
-                    Some(("PackageOddFile", "is setuid or setgid".to_owned()))
+                    Some((Code::PackageOddFile.as_str(), "is setuid or setgid".to_owned()))
                 }
                 // Tools that disagree on which size counts see different archives.
-                _ if header.entry_size().map_err(broken)? != size => Some(("BadArchive", "has two sizes".to_owned())),
+                _ if header.entry_size().map_err(broken)? != size => {
+                    Some((Code::BadArchive.as_str(), "has two sizes".to_owned()))
+                }
                 _ if size > bundle::file_limit(&path) => {
-                    Some(("FileTooLarge", format!("is larger than {} bytes", bundle::file_limit(&path))))
+                    Some((Code::FileTooLarge.as_str(), format!("is larger than {} bytes", bundle::file_limit(&path))))
                 }
                 _ if size > self.bytes_left => {
-                    Some(("BundleTooLarge", format!("takes the package past {PACKAGE_BYTES} bytes")))
+                    Some((Code::BundleTooLarge.as_str(), format!("takes the package past {PACKAGE_BYTES} bytes")))
                 }
-                _ if !seen.insert(path.clone()) => Some(("DuplicateFile", "appears twice".to_owned())),
+                _ if !seen.insert(path.clone()) => Some((Code::DuplicateFile.as_str(), "appears twice".to_owned())),
                 _ => None,
             };
             if let Some((reason, why)) = objection {
@@ -175,16 +178,17 @@ fn hidden_by(path: &str) -> Option<String> {
 
 /// The path of an entry without `./` before and `/` behind it.
 fn path_of(bytes: &[u8]) -> Result<String, Failure> {
-    let path = str::from_utf8(bytes).map_err(|_| refuse("BadPath", &String::from_utf8_lossy(bytes), "is not UTF-8"))?;
+    let path = str::from_utf8(bytes)
+        .map_err(|_| refuse(Code::BadPath.as_str(), &String::from_utf8_lossy(bytes), "is not UTF-8"))?;
     let path = path.strip_prefix("./").unwrap_or(path).trim_end_matches('/');
     if path.starts_with('/')
         || path.len() > 1024
         || path.contains(char::is_control)
         || path.split('/').any(|it| it == "..")
     {
-        Err(refuse("BadPath", path, "is not a plain relative path"))
+        Err(refuse(Code::BadPath.as_str(), path, "is not a plain relative path"))
     } else if path.matches('/').count() > DEPTH {
-        Err(refuse("PackageTooDeep", path, &format!("is nested more than {DEPTH} folders deep")))
+        Err(refuse(Code::PackageTooDeep.as_str(), path, &format!("is nested more than {DEPTH} folders deep")))
     } else {
         Ok(path.to_owned())
     }

@@ -12,6 +12,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
 use barbless_domain::package::chart::{CHART, package_name};
 use barbless_domain::package::{MANIFEST, Manifest, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::parse_version;
 use barbless_engine::bundle::{self, chart, chart_files};
 use barbless_engine::process::blocking;
@@ -100,10 +101,11 @@ impl Listing {
         let others: Vec<_> =
             self.versions.keys().rev().filter(|it| it.package() == id.package()).take(10).map(VersionId::tag).collect();
         let mut failure = if others.is_empty() {
-            Failure::new("PackageNotFound", "no folder of --packages has this package")
+            Code::PackageNotFound.failure("no folder of --packages has this package")
                 .hint("check spec.packageName and that the folder has that name, or name a PackageRepository in spec.packageRepositoryName")
         } else {
-            Failure::new("VersionNotFound", format!("the folders of --packages contain only {}", others.join(", ")))
+            Code::VersionNotFound
+                .failure(format!("the folders of --packages contain only {}", others.join(", ")))
                 .hint("set spec.packageVersion to one of them")
         };
         failure.message.extend(self.unreadable.iter().take(3).flat_map(|why| ["; skipped ", why]));

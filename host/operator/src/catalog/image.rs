@@ -2,6 +2,7 @@
 
 use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
 use oci_client::manifest::{
     IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE, IMAGE_DOCKER_LAYER_TAR_MEDIA_TYPE,
@@ -57,10 +58,10 @@ impl Part<'_> {
     pub(super) fn verify(self, bytes: &[u8]) -> Result<(), Failure> {
         let (reason, message) = match self {
             Self::Blob(wanted, size) if bytes.len() as u64 != size => {
-                ("SizeMismatch", format!("{wanted} has {} bytes, not {size}", bytes.len()))
+                (Code::SizeMismatch.as_str(), format!("{wanted} has {} bytes, not {size}", bytes.len()))
             }
             Self::Blob(wanted, _) | Self::Manifest(wanted) if digest(bytes) != wanted => {
-                ("DigestMismatch", format!("the content of {wanted} does not match its digest"))
+                (Code::DigestMismatch.as_str(), format!("the content of {wanted} does not match its digest"))
             }
             _ => return Ok(()),
         };
@@ -87,7 +88,7 @@ impl Image {
     /// An image with one layer. It is an ordinary container image, which every registry and mirroring tool takes.
     pub fn of(source: &PackageSource) -> Result<Self, Failure> {
         let (layer, diff_id) =
-            archive::pack(source).map_err(|error| Failure::new("BadArchive", format!("packing: {error}")))?;
+            archive::pack(source).map_err(|error| Code::BadArchive.failure(format!("packing: {error}")))?;
         let config =
             json!({"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": [diff_id]}});
         let config = config.to_string().into_bytes();
@@ -174,12 +175,11 @@ fn within_bounds(layers: usize, bytes: u64) -> Result<(), Failure> {
         return Ok(());
     }
     let message = format!("the image has {layers} layers and {bytes} bytes; the limits are {LAYERS} and {IMAGE_BYTES}");
-    Err(Failure::new("BundleTooLarge", message).hint("keep large data in container images"))
+    Err(Code::BundleTooLarge.failure(message).hint("keep large data in container images"))
 }
 
 fn bad(why: &str) -> Failure {
-    Failure::new("BadImage", format!("the image is not a bundle: {why}"))
-        .hint("create one with `barbless package build`")
+    Code::BadImage.failure(format!("the image is not a bundle: {why}")).hint("create one with `barbless package build`")
 }
 
 pub(super) fn descriptor(media_type: &str, bytes: &[u8]) -> serde_json::Value {

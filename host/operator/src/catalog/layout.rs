@@ -9,6 +9,7 @@ use barbless_domain::catalogue::VersionId;
 use barbless_domain::event::Failure;
 use barbless_domain::package::MANIFEST;
 use barbless_domain::package::chart::CHART;
+use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
 use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_REF_NAME as REF_NAME;
 use serde_json::{Value, json};
@@ -84,7 +85,8 @@ impl Layout {
         let path = self.0.join(INDEX);
         let index: Value = serde_json::from_slice(&read_file(&path, DOCUMENT_BYTES)?).unwrap_or_default();
         index["manifests"].as_array().cloned().ok_or_else(|| {
-            Failure::new("BadLayout", format!("{}: is not an OCI index", path.display()))
+            Code::BadLayout
+                .failure(format!("{}: is not an OCI index", path.display()))
                 .hint("build or copy the layout again")
         })
     }
@@ -102,7 +104,7 @@ impl Store for Layout {
 /// Reads a plain file; opening a pipe would wait for ever.
 pub fn read_file(path: &Path, most: u64) -> Result<Vec<u8>, Failure> {
     if !path.is_file() {
-        return Err(Failure::new("FileUnreadable", format!("{}: there is no such file", path.display())));
+        return Err(Code::FileUnreadable.failure(format!("{}: there is no such file", path.display())));
     }
     Ok(barbless_engine::bundle::read_bounded(path, most).map_err(|report| report.at(path.display().to_string()))?)
 }
@@ -116,5 +118,5 @@ pub fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
 }
 
 pub fn unwritable(path: &Path, error: &io::Error) -> Failure {
-    Failure::new("FileUnwritable", format!("{}: {error}", path.display())).hint("choose another --output")
+    Code::FileUnwritable.failure(format!("{}: {error}", path.display())).hint("choose another --output")
 }

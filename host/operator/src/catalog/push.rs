@@ -5,6 +5,7 @@ use barbless_domain::catalogue::metadata::CHANGELOG;
 use barbless_domain::event::Failure;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{MANIFEST, PackageSource, PackageType};
+use barbless_domain::reason::Code;
 
 use super::image::{Image, Part, Store as _, digest};
 use super::registry::Registry;
@@ -34,11 +35,9 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     if !force {
         let there = or_none(registry.read(package, Part::Tag(&tag)).await)?;
         if !there.is_empty() && there != image.manifest {
-            return Err(Failure::new(
-                "VersionExists",
-                format!("the registry already has {package}:{tag} with different content"),
-            )
-            .hint("bump the package version; --force moves the tag, but clusters keep what they have scanned"));
+            return Err(Code::VersionExists
+                .failure(format!("the registry already has {package}:{tag} with different content"))
+                .hint("bump the package version; --force moves the tag, but clusters keep what they have scanned"));
         }
     }
     let version = serde_json::json!({"version": format!("v{}", id.version())});
@@ -62,7 +61,7 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     images.push(("", &listed, &marker));
     for (path, name, image) in images {
         Box::pin(registry.upload(path, name, image)).await.map_err(|failure| Failure {
-            reason: "PushFailed".to_owned(),
+            reason: Code::PushFailed.as_str().to_owned(),
             message: format!("pushing {package}:{tag}: {}", failure.message),
             ..failure
         })?;

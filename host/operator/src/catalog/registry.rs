@@ -11,6 +11,7 @@ use std::time::Duration;
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::retry::{self, Next};
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use barbless_engine::report::chain;
 use oci_client::manifest::{
     IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
@@ -24,7 +25,7 @@ use super::locked;
 use super::reach::{Reach, literal};
 
 /// Reason of the failure for what a registry does not have.
-pub const NOT_FOUND: &str = "VersionNotFound";
+pub const NOT_FOUND: &str = Code::VersionNotFound.as_str();
 /// For a connection, and between two pieces of an answer.
 const SILENCE: Duration = Duration::from_secs(30);
 /// For all of an answer, beside [`SILENCE`], so that a trickle ends too.
@@ -95,9 +96,10 @@ impl Registry {
         let scheme = if access.plain_http { "http" } else { "https" };
         let host = if access.host == "docker.io" { "registry-1.docker.io" } else { &access.host };
         let base = Url::parse(&format!("{scheme}://{host}/"))
-            .map_err(|error| Failure::new("BadAddress", format!("{host}: {error}")))?;
+            .map_err(|error| Code::BadAddress.failure(format!("{host}: {error}")))?;
         let bad_ca = || {
-            Failure::new("BadCertificate", "the registry CA is not a PEM certificate")
+            Code::BadCertificate
+                .failure("the registry CA is not a PEM certificate")
                 .hint("use the PEM block from BEGIN CERTIFICATE to END CERTIFICATE, not base64-encoded")
         };
         let reach = Reach::new(base.clone());
@@ -157,7 +159,7 @@ impl Registry {
             }
         }
         let message = format!("{}: more than {most} tags or {PAGES} pages", shown(&url));
-        Err(Failure::new("TooManyTags", message).hint("remove old tags from the registry"))
+        Err(Code::TooManyTags.failure(message).hint("remove old tags from the registry"))
     }
 
     fn url(&self, path: &str, rest: &str) -> Url {
@@ -274,7 +276,8 @@ impl Registry {
         for _ in 0..=REDIRECTS {
             if let Some(why) = self.reach.objection(&url) {
                 let message = format!("{} points to {}: {why}", self.access.host, shown(&url));
-                return Err(Failure::new("RedirectRefused", message)
+                return Err(Code::RedirectRefused
+                    .failure(message)
                     .hint("check the storage and token settings of the registry"));
             }
             let request = self.client.request(method.clone(), url.clone()).header(header::ACCEPT, accepted.join(", "));
@@ -317,7 +320,7 @@ async fn body(mut answer: Response, most: u64) -> Result<Vec<u8>, Failure> {
     let refused = |reason, hint| Err(Failure::new(reason, format!("{}: {status}", shown(&url))).hint(hint));
     match status.as_u16() {
         200 => {}
-        401 | 403 => return refused("RegistryUnauthorized", "check the credentials for this registry"),
+        401 | 403 => return refused(Code::RegistryUnauthorized.as_str(), "check the credentials for this registry"),
         404 => return refused(NOT_FOUND, "check the address of the registry, and the name and version of the package"),
         _ => return Err(unavailable(&url, &status.to_string())),
     }
@@ -341,7 +344,7 @@ fn shown(url: &Url) -> String {
 }
 
 fn unavailable(url: &Url, why: &str) -> Failure {
-    let failure = Failure::new("RegistryUnavailable", format!("{}: {why}", shown(url)));
+    let failure = Code::RegistryUnavailable.failure(format!("{}: {why}", shown(url)));
     Failure {
         retry_after_ms: Some(RETRY_MS),
         ..failure.hint("check that the registry is up, and its address, scheme and CA; without TLS, barbless package needs --plain-http")
@@ -364,5 +367,5 @@ async fn within<T>(
 }
 
 fn odd(url: &Url, why: &str) -> Failure {
-    Failure::new("BadRegistryAnswer", format!("{}: {why}", shown(url))).hint("check that this is an OCI registry")
+    Code::BadRegistryAnswer.failure(format!("{}: {why}", shown(url))).hint("check that this is an OCI registry")
 }

@@ -13,6 +13,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::dns_label;
 use barbless_domain::limits::{CHANNELS_PER_PACKAGE, PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
 use barbless_domain::package::{Package, PackageSource};
+use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
 use barbless_engine::report::failure_of;
 use futures::FutureExt as _;
@@ -79,7 +80,8 @@ impl Scanner {
         let has_charts = !charts.is_empty();
         let names = if has_charts { Ok(charts) } else { registry.tags("", PACKAGES_PER_REPOSITORY, is_name).await };
         let names = names.map_err(|failure| match failure.reason.as_str() {
-            NOT_FOUND => Failure::new("RepositoryEmpty", failure.message)
+            NOT_FOUND => Code::RepositoryEmpty
+                .failure(failure.message)
                 .hint("check spec.registry.repo, or push a package; list Helm charts in spec.charts"),
             _ => failure,
         })?;
@@ -160,9 +162,9 @@ impl Scanner {
                 "publish changes as a new version, or delete ApplicationPackageVersion {} to accept them",
                 known.meta.name
             );
-            return Err(
-                Failure::new("TagMoved", format!("its tag has moved; {pin} is still what is installed")).hint(hint)
-            );
+            return Err(Code::TagMoved
+                .failure(format!("its tag has moved; {pin} is still what is installed"))
+                .hint(hint));
         }
         let read = remote.read(registry, id.package(), Part::Tag(tag)).boxed().await;
         let verified = read.as_ref().map(|((_, signer), _)| signer.clone()).map_err(Failure::clone);
@@ -304,11 +306,9 @@ pub async fn channel(registry: &Registry, package: &str, channel: &str) -> Resul
     let files = release(registry, package, channel).await?;
     let Release { version } = serde_json::from_slice(files.get(VERSION_FILE).unwrap_or_default()).unwrap_or_default();
     VersionId::new(None, package, &version).map_err(|_| {
-        Failure::new(
-            "BadChannel",
-            format!("channel '{channel}' of package '{package}' has no version in {VERSION_FILE}"),
-        )
-        .hint("set it with `barbless package push --channel`")
+        Code::BadChannel
+            .failure(format!("channel '{channel}' of package '{package}' has no version in {VERSION_FILE}"))
+            .hint("set it with `barbless package push --channel`")
     })
 }
 

@@ -5,6 +5,7 @@
 
 use barbless_domain::catalogue::signature::SIGN_PREDICATE;
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
 use oci_client::manifest::OCI_IMAGE_MEDIA_TYPE;
 use serde_json::Value;
@@ -101,7 +102,7 @@ impl Signature {
         if layers.len() > SIGNATURES_MAX || total > SIGNATURE_BYTES {
             let message =
                 format!("a signature manifest has more than {SIGNATURES_MAX} layers or {SIGNATURE_BYTES} bytes");
-            return Err(Failure::new("BundleTooLarge", message).hint("remove old signatures with `cosign clean`"));
+            return Err(Code::BundleTooLarge.failure(message).hint("remove old signatures with `cosign clean`"));
         }
         let mut blobs = Vec::new();
         for blob in described {

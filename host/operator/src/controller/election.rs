@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use barbless_cluster::{Claim, Error, Fence, Lease};
 use barbless_domain::election::{Candidate, Found, Timing};
+use barbless_domain::reason::Code;
 use barbless_domain::shard::{COUNT_ANNOTATION, HANDOVER_ANNOTATION};
 use barbless_engine::report::Report;
 use jiff::Timestamp;
@@ -67,7 +68,7 @@ impl<'a> Election<'a> {
                 Ok(Round::Taken | Round::Open) => {}
                 Err(error) if matches!(error.code(), Some(403 | 404)) => {
                     let hint = "the namespace of --namespace must exist, and the operator must be allowed to get, create and update Leases in it";
-                    return Err(Report::new("LeaseUnusable", error.chain()).hint(hint));
+                    return Err(Report::new(Code::LeaseUnusable.as_str(), error.chain()).hint(hint));
                 }
                 Err(error) => tracing::warn!(error = error.chain(), "cannot acquire the Lease"),
             }
@@ -97,7 +98,7 @@ impl<'a> Election<'a> {
             () = self.fence.closed() => format!("it was not renewed within {:.1?}", self.timing.may_write()),
             () = taken => "another process holds it".to_owned(),
         };
-        Report::new("LeaseLost", why)
+        Report::new(Code::LeaseLost.as_str(), why)
             .at(format!("Lease {}/{}", self.claim.namespace, self.claim.name))
             .hint("restart the operator; if the API server is often slow, increase --lease-duration")
     }

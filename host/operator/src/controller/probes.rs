@@ -11,6 +11,7 @@ use axum::Router;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::get;
+use barbless_domain::reason::Code;
 use barbless_engine::metrics::{self, Metrics};
 use barbless_engine::report::Report;
 use tokio_util::task::AbortOnDropHandle;
@@ -62,7 +63,9 @@ impl Probes {
         );
         let (address, serving) =
             metrics::serve(listen, router(&subject).merge(metrics.router())).await.map_err(|error| {
-                Report::of("ListenFailed", &error).at(listen.to_string()).hint("use another address with --listen")
+                Report::of(Code::ListenFailed.as_str(), &error)
+                    .at(listen.to_string())
+                    .hint("use another address with --listen")
             })?;
         tracing::info!(%address, "serving probes and metrics");
         Ok(Self { subject, _serving: Some(serving) })

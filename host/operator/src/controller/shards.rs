@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use barbless_cluster::{Error, Fence, Lease, PROCESS_ANNOTATION};
 use barbless_domain::election::Found;
+use barbless_domain::reason::Code;
 use barbless_domain::shard::{Balancer, HANDOVER_ANNOTATION, Moves, Shard, ShardLease, count_in};
 use barbless_engine::reconciler::Services;
 use barbless_engine::report::Report;
@@ -138,7 +139,7 @@ async fn balance<'a>(
             Ok(Ok(true)) => continue,
             Ok(Err(error)) if matches!(error.code(), Some(403)) => {
                 let hint = "with --shards, the operator must be allowed to get, list, create and update Leases in its namespace";
-                return Err(Report::new("LeaseUnusable", error.chain()).hint(hint));
+                return Err(Report::new(Code::LeaseUnusable.as_str(), error.chain()).hint(hint));
             }
             Ok(Err(error)) => tracing::warn!(error = error.chain(), "cannot read or take the Leases of the shards"),
             Ok(Ok(false)) | Err(_) => {}

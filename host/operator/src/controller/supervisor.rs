@@ -10,6 +10,7 @@ use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{self, ApprovalSource, Grants, Handle, Instance, Services, SpecObserver};
@@ -78,9 +79,9 @@ impl Supervisor {
                 if self.shared.modules().is_some_and(|it| it.namespace() == seen.id.namespace())
                     && !seen.desired.deleting =>
             {
-                let why =
-                    Failure::new("NamespaceOfModules", "this namespace has the releases and Secrets of the modules")
-                        .hint("install the application in another namespace");
+                let why = Code::NamespaceOfModules
+                    .failure("this namespace has the releases and Secrets of the modules")
+                    .hint("install the application in another namespace");
                 self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
             }
             ObservedApplication::Valid(seen) => {

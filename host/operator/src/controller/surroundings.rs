@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule, crd};
 use barbless_domain::configuration::Configuration;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_engine::report::{Exit, Report};
 
@@ -36,8 +37,8 @@ pub(crate) async fn first(cluster: &Cluster, config: &Config) -> Result<Configur
     };
     configuration.platform.kubernetes_version = served(cluster).await?.kubernetes_version;
     if config.install_crds {
-        cluster.establish_crds().await.map_err(|error| match error.reason() {
-            "ForeignCRD" => Report::from(error).hint(FOREIGN_CRD_HINT),
+        cluster.establish_crds().await.map_err(|error| match Code::parse(error.reason()) {
+            Some(Code::ForeignCRD) => Report::from(error).hint(FOREIGN_CRD_HINT),
             _ => error.into(),
         })?;
     }
@@ -75,7 +76,7 @@ async fn check_modules_namespace(
         "start with --modules-namespace {namespace}; to move the modules, disable them there first. If that release is gone, \
          run `kubectl delete module {name}`"
     );
-    Err(Report::new("ModulesNamespaceChanged", message).hint(hint))
+    Err(Report::new(Code::ModulesNamespaceChanged.as_str(), message).hint(hint))
 }
 
 /// The modules that are not disabled by being absent from `platform.modules`: those that an operator with `--modules` has left
@@ -107,14 +108,17 @@ async fn served(cluster: &Cluster) -> Result<Platform, Report> {
         .version()
         .await
         .map_err(|error| Report::from(error).hint("does `kubectl version` work with this kubeconfig?"))?;
-    let version = Platform::parse_server_version(&text).map_err(|bad| Report::new("BadServerVersion", bad.why))?;
+    let version =
+        Platform::parse_server_version(&text).map_err(|bad| Report::new(Code::BadServerVersion.as_str(), bad.why))?;
     Ok(Platform { kubernetes_version: Some(version), ..Platform::default() })
 }
 
 async fn read(path: PathBuf) -> Result<Vec<u8>, Report> {
     let place = path.display().to_string();
     let bytes = tokio::task::spawn_blocking(move || barbless_engine::bundle::read_bounded(&path, FILE_BYTES)).await;
-    bytes.unwrap_or_else(|error| Err(Report::of("InternalError", &error))).map_err(|report| report.at(place))
+    bytes
+        .unwrap_or_else(|error| Err(Report::of(Code::InternalError.as_str(), &error)))
+        .map_err(|report| report.at(place))
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> Result<Configuration, Report> {

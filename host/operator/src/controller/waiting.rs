@@ -5,6 +5,7 @@ use std::time::Duration;
 use barbless_cluster::SeenApplication;
 use barbless_domain::converge::Scheduler;
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use barbless_domain::status::{self, Status, StatusCondition};
 
 use super::applications::Assignment;
@@ -37,9 +38,7 @@ pub(super) async fn wait_for_modules(shared: &Shared, assignment: &Assignment, m
 fn global_failure(scheduler: &Scheduler) -> Option<Failure> {
     let (_, main) = scheduler.queues().next()?;
     let message = format!("waiting for the global hooks, which failed with {}", main.head()?.failure.as_ref()?.reason);
-    Some(
-        Failure::new("GlobalHooksFailed", message).hint("a cluster administrator can run `barbless why module/global`"),
-    )
+    Some(Code::GlobalHooksFailed.failure(message).hint("a cluster administrator can run `barbless why module/global`"))
 }
 
 /// `None` if the Application already shows it.

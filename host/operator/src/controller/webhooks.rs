@@ -10,9 +10,9 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response as Http};
 use axum::{Json, Router};
-use barbless_domain::event::Failure;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::limits::CONVERSION_TIMEOUT;
+use barbless_domain::reason::Code;
 use barbless_domain::webhook::WebhookKind;
 use barbless_domain::webhook::registration::{Endpoint, ROOT, Route};
 use barbless_domain::webhook::response::Response;
@@ -87,7 +87,7 @@ async fn answer(shared: &Shared, route: &Route, body: Bytes) -> Result<(&'static
     let response = match response {
         Some(response) => response,
         None if route.kind == WebhookKind::Conversion => Response::Unconverted(
-            Failure::new("ModuleNotLoaded", "it is not loaded").hint("enable it, or use the stored version"),
+            Code::ModuleNotLoaded.failure("it is not loaded").hint("enable it, or use the stored version"),
         ),
         None if modules.may_have(&route.module) => return Err("the module is not loaded".into()),
         // It is purged after the first converge, which it must not hold up.

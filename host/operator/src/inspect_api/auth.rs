@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::http::{HeaderMap, header};
 use barbless_cluster::{Access, Cluster, User};
+use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
@@ -26,9 +27,12 @@ pub(super) async fn admit(
 ) -> Result<User, Report> {
     let cluster = &shared.cluster;
     let caller = authenticate(cluster, headers, chain).await?.ok_or_else(|| {
-        Report::new("Unauthorized", "the request has neither a token nor a client certificate that the cluster accepts")
-            .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
-            .exit(Exit::Denied)
+        Report::new(
+            Code::Unauthorized.as_str(),
+            "the request has neither a token nor a client certificate that the cluster accepts",
+        )
+        .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
+        .exit(Exit::Denied)
     })?;
     let user = impersonate(cluster, caller, headers).await?;
     let access = Access {
@@ -65,7 +69,7 @@ pub(super) async fn admit(
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
 fn review_failed(error: barbless_cluster::Error) -> Report {
     tracing::warn!(error = error.chain(), "a caller of the inspect API cannot be checked");
-    Report::new("ReviewFailed", "the operator cannot check the request with the API server").hint(
+    Report::new(Code::ReviewFailed.as_str(), "the operator cannot check the request with the API server").hint(
         "its log says why; it needs the roles system:auth-delegator and extension-apiserver-authentication-reader",
     )
 }
@@ -127,7 +131,7 @@ async fn impersonate(cluster: &Cluster, caller: User, headers: &HeaderMap) -> Re
         Some(username) if given == 1 + groups.len() && !username.is_empty() => username,
         _ => {
             return Err(Report::new(
-                "BadImpersonation",
+                Code::BadImpersonation.as_str(),
                 "one user and any groups can be impersonated, and nothing else",
             ));
         }
@@ -158,7 +162,7 @@ async fn require(cluster: &Cluster, user: &User, access: Access<'_>) -> Result<(
     let resource = if subresource.is_empty() { resource.to_owned() } else { format!("{resource}/{subresource}") };
     let place =
         if namespace.is_empty() { "at the cluster scope".to_owned() } else { format!("in namespace {namespace:?}") };
-    Err(Report::new("Forbidden", format!("user {:?} cannot {verb} {resource} {place}", user.username))
+    Err(Report::new(Code::Forbidden.as_str(), format!("user {:?} cannot {verb} {resource} {place}", user.username))
         .hint(format!("this requires a role with {{apiGroups: [{group:?}], resources: [{resource}], verbs: [{verb}]}}"))
         .exit(Exit::Denied))
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::Inspection;
@@ -32,7 +33,7 @@ pub(super) async fn revision(
 ) -> Result<Redacted, Report> {
     let history = cluster.release_history(id).await.map_err(refusal)?;
     let record = history.iter().find(|it| Some(it.revision) == options.revision).ok_or_else(|| {
-        Report::new("RevisionNotFound", "there is no record of this revision")
+        Report::new(Code::RevisionNotFound.as_str(), "there is no record of this revision")
             .hint("barbless history lists the revisions")
     })?;
     let mask = if options.show_secrets { RevisionMask::shown() } else { inspection.revision_mask(&history, known) };

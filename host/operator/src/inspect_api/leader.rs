@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use barbless_domain::converge::{ModuleView, Scheduler};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_domain::run::{RunRecord, Sum};
-use barbless_engine::documents::{self, ApprovalPlan, Queue, Redacted, Scheduling};
+use barbless_engine::documents::{Queue, Redacted, Scheduling};
 use barbless_engine::reconciler::{self, ADDON_OPERATOR, Handle, Inspection};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
@@ -19,7 +20,7 @@ use super::query::{ANSWER_BYTES, Query, Scope, View};
 use super::replica::Replica;
 use super::runs;
 
-pub const NO_SUCH_HOOK: &str = "NoSuchHook";
+pub const NO_SUCH_HOOK: &str = Code::NoSuchHook.as_str();
 
 /// A document of a response, with the run that it is about, if any.
 type Item = (Option<u64>, Redacted);
@@ -37,7 +38,7 @@ pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Redacted, 
     let run = query.options.run.filter(|_| of_runs || query.view == View::Recording);
     let has_run = |run, id: &ApplicationId| replica.services().runs.of(&id.to_string()).iter().any(|it| it.id == run);
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
-        return Err(Report::new("RunNotFound", format!("there is no record of run {run}")).hint(
+        return Err(Report::new(Code::RunNotFound.as_str(), format!("there is no record of run {run}")).hint(
             "does it belong to another namespace, or to a module? A replica keeps only its own recent runs; \
                  barbless runs lists them",
         ));
@@ -54,8 +55,11 @@ pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Redacted, 
         let more = items_of(replica, id, query, &standings).await?;
         bytes += Sum::of(&more).bytes;
         if bytes > ANSWER_BYTES {
-            return Err(Report::new("AnswerTooLarge", format!("the response exceeds {} MiB", ANSWER_BYTES >> 20))
-                .hint("select one application or one hook"));
+            return Err(Report::new(
+                Code::AnswerTooLarge.as_str(),
+                format!("the response exceeds {} MiB", ANSWER_BYTES >> 20),
+            )
+            .hint("select one application or one hook"));
         }
         items.extend(more);
     }

@@ -2,6 +2,7 @@
 
 use axum::http::{StatusCode, Uri};
 use barbless_domain::identity::{ApplicationId, BadName, dns_label};
+use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -157,7 +158,8 @@ impl Scope {
 }
 
 pub fn bad_name(bad: &BadName) -> Report {
-    Report::of("BadName", bad).hint("an application is named as NAME or NAMESPACE/NAME, a module as module/NAME")
+    Report::of(Code::BadName.as_str(), bad)
+        .hint("an application is named as NAME or NAMESPACE/NAME, a module as module/NAME")
 }
 
 impl Query {
@@ -178,7 +180,8 @@ impl Query {
     }
 
     pub fn parse(uri: &Uri) -> Result<Self, Report> {
-        let no_route = || Report::new("NoSuchRoute", "there is no such path").hint(format!("GET {ROOT} lists them"));
+        let no_route =
+            || Report::new(Code::NoSuchRoute.as_str(), "there is no such path").hint(format!("GET {ROOT} lists them"));
         let one = |namespace, name| ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad));
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
         let (scope, view) = match segments[..] {
@@ -194,7 +197,7 @@ impl Query {
         let fits = |it: &View| it.as_str() == view && (scope.name().is_some() || !it.needs_name());
         let view = View::ALL.into_iter().find(fits).ok_or_else(no_route)?;
         let options = serde_urlencoded::from_str(uri.query().unwrap_or_default());
-        Ok(Self { scope, view, options: options.map_err(|error| Report::of("BadQuery", &error))? })
+        Ok(Self { scope, view, options: options.map_err(|error| Report::of(Code::BadQuery.as_str(), &error))? })
     }
 }
 
@@ -216,9 +219,9 @@ pub fn paths() -> Vec<String> {
 
 pub fn encode_error(report: Report) -> (StatusCode, Value) {
     let Report { code, message, place, hint, exit } = report;
-    let status = match code.as_str() {
-        "Unauthorized" => StatusCode::UNAUTHORIZED,
-        "NotLeader" | "ShardNotHeld" | "ReviewFailed" => StatusCode::SERVICE_UNAVAILABLE,
+    let status = match Code::parse(&code) {
+        Some(Code::Unauthorized) => StatusCode::UNAUTHORIZED,
+        Some(Code::NotLeader | Code::ShardNotHeld | Code::ReviewFailed) => StatusCode::SERVICE_UNAVAILABLE,
         _ => STATUSES.iter().find(|it| it.0 == exit).map_or(StatusCode::INTERNAL_SERVER_ERROR, |it| it.1),
     };
     (status, json!({"reason": code, "message": message, "place": place, "hint": hint}))
@@ -229,7 +232,7 @@ pub fn decode_error(status: StatusCode, body: &[u8]) -> Report {
     let document: Value = serde_json::from_slice(body).unwrap_or_default();
     let field = |name: &str| document[name].as_str().map(str::to_owned);
     Report {
-        code: field("reason").unwrap_or_else(|| "OperatorUnreachable".to_owned()),
+        code: field("reason").unwrap_or_else(|| Code::OperatorUnreachable.as_str().to_owned()),
         message: field("message").unwrap_or_else(|| format!("the response status is {status}")),
         place: field("place"),
         hint: field("hint"),

@@ -1,6 +1,7 @@
 //! Which replica has the state of an application or module.
 
 use barbless_cluster::{Cluster, Error};
+use barbless_domain::reason::Code;
 use barbless_domain::shard::{Shard, count_in};
 use barbless_engine::report::Report;
 
@@ -22,12 +23,12 @@ pub(super) fn check(shared: &Shared, query: &Query) -> Result<(), Report> {
     let identity = &shared.config.identity;
     if query.scope.has_modules() || shared.shard_count == 1 {
         return shared.is_leader().then_some(()).ok_or_else(|| {
-            Report::new("NotLeader", format!("{identity} is not the leader"))
+            Report::new(Code::NotLeader.as_str(), format!("{identity} is not the leader"))
                 .hint("send the request to the holder of the Lease; during a leader change, retry shortly")
         });
     }
     if query.scope == Scope::All && query.options.shard.is_none() {
-        return Err(Report::new("ShardRequired", "no replica has all namespaces")
+        return Err(Report::new(Code::ShardRequired.as_str(), "no replica has all namespaces")
             .hint("name a namespace, or ask the holder of each shard's Lease with shard=INDEX"));
     }
     let covers = |shard: &Shard| match query.scope.namespace() {
@@ -35,7 +36,7 @@ pub(super) fn check(shared: &Shared, query: &Query) -> Result<(), Report> {
         None => Some(shard.index) == query.options.shard,
     };
     shared.held_shards().iter().any(covers).then_some(()).ok_or_else(|| {
-        Report::new("ShardNotHeld", format!("{identity} does not reconcile this shard"))
+        Report::new(Code::ShardNotHeld.as_str(), format!("{identity} does not reconcile this shard"))
             .hint("send the request to the holder of the shard's Lease; during a handover, retry shortly")
     })
 }

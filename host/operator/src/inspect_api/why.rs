@@ -3,8 +3,7 @@
 //! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
 use barbless_cluster::crd::{Condition, RecentRun};
-use barbless_domain::grant::approval::AWAITING_APPROVAL;
-use barbless_domain::pipeline::NOT_SYNCHRONISED;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
 use barbless_engine::format::text_of;
 use barbless_health::Verdict;
@@ -117,7 +116,7 @@ fn diagnose<'a>(
 /// The newest failed run that is the last of its hook. A failure can also be ignored or skipped, so the status must say that
 /// a hook fails, or be that of a removal, whose conditions have no such reasons.
 fn failed_run(status: &Status) -> Option<&RecentRun> {
-    let of_hooks = |it: &Condition| it.reason.starts_with("Hook") || it.reason == "ReadinessProbeFailed";
+    let of_hooks = |it: &Condition| it.reason.starts_with("Hook") || it.reason == Code::ReadinessProbeFailed;
     let is_removal = matches!(status.summary.state.as_str(), "Deleting" | "Disabling" | "Suspended");
     if !is_removal && !status.conditions.iter().flatten().any(of_hooks) {
         return None;
@@ -242,32 +241,33 @@ impl Findings {
         let mut reasons = std::collections::BTreeSet::new();
         for condition in status.conditions.iter().flatten() {
             let [kind, reason, message] = [&condition.kind, &condition.reason, &condition.message].map(String::as_str);
-            let (command, purpose) = match (kind, reason) {
+            let (command, purpose) = match (kind, Code::parse(reason)) {
                 _ if !reasons.insert(reason) => continue,
-                ("HooksSkipped" | "RequestsAccepted", _) | (_, "NoResourceReconciliation" | "RolledBack") => {
+                ("HooksSkipped" | "RequestsAccepted", _)
+                | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());
                     continue;
                 }
-                (_, "RequirementsUnmet" | "RequirementsUnknown") => {
+                (_, Some(Code::RequirementsUnmet | Code::RequirementsUnknown)) => {
                     (format!("barbless scheduler {application}"), "required and available versions")
                 }
-                (_, AWAITING_APPROVAL) => {
+                (_, Some(Code::AwaitingApproval)) => {
                     (format!("barbless approve {application}"), "review the permissions and the plan")
                 }
-                (_, "DownloadFailed") => {
+                (_, Some(Code::DownloadFailed)) => {
                     ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")
                 }
-                (_, "LoadFromFilesystemFailed") => {
+                (_, Some(Code::LoadFromFilesystemFailed)) => {
                     (format!("barbless queue dump {application} -o yaml"), "the full error")
                 }
                 _ if barbless_domain::status::is_denial(reason) => {
                     (format!("barbless queue dump {application} -o yaml"), "the full error")
                 }
-                (_, NOT_SYNCHRONISED) if self.causes.is_empty() => {
+                (_, Some(Code::BindingNotSynchronised)) if self.causes.is_empty() => {
                     (format!("barbless snapshots {application}"), "the state of its watches")
                 }
-                (_, "SettingsInvalid") => (edit.clone(), "fix spec.settings"),
-                (_, "ManifestsApplyFailed") if self.causes.is_empty() => {
+                (_, Some(Code::SettingsInvalid)) => (edit.clone(), "fix spec.settings"),
+                (_, Some(Code::ManifestsApplyFailed)) if self.causes.is_empty() => {
                     (format!("barbless render {application}"), "the objects that are to be applied")
                 }
                 _ => continue,

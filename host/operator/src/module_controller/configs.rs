@@ -11,6 +11,7 @@ use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
 use barbless_domain::converge::{DesiredState, ModuleId};
 use barbless_domain::event::{Desired, Failure, RefusedRequest};
 use barbless_domain::package::nearest;
+use barbless_domain::reason::Code;
 use barbless_domain::values::{SETTINGS, effective_settings};
 use barbless_engine::reconciler::latest_settings;
 use barbless_engine::report::failure_of;
@@ -135,18 +136,18 @@ async fn judge(
 ) -> Result<(u32, Value), Failure> {
     let Some(package) = modules.package(name) else {
         if modules.unavailable.contains(name) {
-            let failure = Failure::new("ModuleNotLoaded", "the module cannot be loaded, so this has no effect yet");
+            let failure = Code::ModuleNotLoaded.failure("the module cannot be loaded, so this has no effect yet");
             return Err(failure.hint(format!("see barbless why module/{name}")));
         }
         let names: Vec<&str> = modules.ids().map(|id| id.name()).collect();
         let hint =
             nearest(name, &names).map_or("see kubectl get modules".to_owned(), |it| format!("did you mean '{it}'?"));
-        return Err(Failure::new("NoSuchModule", format!("the platform has no module '{name}'")).hint(hint));
+        return Err(Code::NoSuchModule.failure(format!("the platform has no module '{name}'")).hint(hint));
     };
     let Some(spec) = &config.spec else {
-        return Err(
-            Failure::new("BadModuleConfig", "spec cannot be read").hint("apply the CRDs printed by `barbless crds`")
-        );
+        return Err(Code::BadModuleConfig
+            .failure("spec cannot be read")
+            .hint("apply the CRDs printed by `barbless crds`"));
     };
     let written = spec.settings.clone().unwrap_or_else(|| json!({}));
     let (version, settings) = latest_settings(&shared.services.sandbox, package, spec.version, written).await?;

@@ -17,6 +17,7 @@ use barbless_domain::module::Module;
 use barbless_domain::module::folder::Folder;
 use barbless_domain::module::origin::{self, Choice, LastUsed, Origin};
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
 use barbless_engine::report::failure_of;
 use futures::future::join_all;
@@ -188,7 +189,7 @@ impl Resolver<'_> {
         let mut failure = None;
         for origin in origins {
             let patience = if self.modules.current.borrow().is_none() { FIRST_DOWNLOAD } else { Duration::MAX };
-            let late = |_| Err(Failure::new("RegistryUnavailable", "the download is slow, and continues"));
+            let late = |_| Err(Code::RegistryUnavailable.failure("the download is slow, and continues"));
             match timeout(patience, Box::pin(self.load(name, origin))).await.unwrap_or_else(late) {
                 Ok(loaded) => return (Some(loaded), failure),
                 Err(why) => _ = failure.get_or_insert(about(origin, why)),
@@ -214,7 +215,7 @@ impl Resolver<'_> {
 fn add(folder: &Folder, module: (Module, Arc<Package>)) -> Result<Folder, Failure> {
     let folder = folder.with_module(module).map_err(|problems| failure_of(&problems))?;
     let graph = Graph::new(folder.modules.iter().map(|(it, _)| it.clone()).collect());
-    graph.map(|_| folder).map_err(|cycle| Failure::new("DependencyCycle", cycle.to_string()))
+    graph.map(|_| folder).map_err(|cycle| Code::DependencyCycle.failure(cycle.to_string()))
 }
 
 fn about(Origin { repository, version, .. }: &Origin, failure: Failure) -> Failure {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use barbless_cluster::TrustStore;
 use barbless_domain::queue::{Backoff, Time};
+use barbless_domain::reason::Code;
 use barbless_domain::rotation::{self, Generation};
 use barbless_domain::webhook::registration::{Endpoint, Origin};
 use barbless_engine::reconciler;
@@ -119,7 +120,7 @@ impl Certificates {
             }
             failures += 1;
             if failures == ATTEMPTS {
-                return Err(Report::of("CertificateUnavailable", &error).hint(
+                return Err(Report::of(Code::CertificateUnavailable.as_str(), &error).hint(
                     "the operator's namespace must exist, and it needs get, create and update on Secrets there",
                 ));
             }

@@ -1,5 +1,6 @@
 //! Why a jq program is refused, or gives no answer.
 
+use barbless_domain::reason::Code;
 use barbless_domain::run::Clock;
 
 /// Why a jq program is refused, or gives no answer.
@@ -76,14 +77,14 @@ impl JqError {
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::BadProgram { .. } => "JqBadProgram",
-            Self::Failed { .. } => "JqFailed",
-            Self::BadInput { .. } => "JqBadInput",
-            Self::TimedOut { .. } => "JqTimedOut",
-            Self::TooLarge { .. } => "JqTooLarge",
-            Self::OutOfMemory { .. } => "JqOutOfMemory",
-            Self::Crashed { .. } => "JqCrashed",
-            Self::Unavailable { .. } => "JqUnavailable",
+            Self::BadProgram { .. } => Code::JqBadProgram.as_str(),
+            Self::Failed { .. } => Code::JqFailed.as_str(),
+            Self::BadInput { .. } => Code::JqBadInput.as_str(),
+            Self::TimedOut { .. } => Code::JqTimedOut.as_str(),
+            Self::TooLarge { .. } => Code::JqTooLarge.as_str(),
+            Self::OutOfMemory { .. } => Code::JqOutOfMemory.as_str(),
+            Self::Crashed { .. } => Code::JqCrashed.as_str(),
+            Self::Unavailable { .. } => Code::JqUnavailable.as_str(),
         }
     }
 

@@ -5,6 +5,7 @@ use std::io::IsTerminal as _;
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{DeletionReview, PermissionReview};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report, printable};
@@ -51,13 +52,18 @@ impl Pending {
         let id = match (&permissions, status::status(&object).pending_deletion) {
             (Some(pending), _) => permissions::request(&application, &object, pending).id(),
             (None, Some(deletion)) => deletion.id,
-            (None, None) => return Err(refuse("NothingToApprove", "nothing is waiting for approval".to_owned())),
+            (None, None) => {
+                return Err(refuse(Code::NothingToApprove.as_str(), "nothing is waiting for approval".to_owned()));
+            }
         };
         if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
-            return Err(refuse("RequestChanged", "the operator has not seen the latest change yet".to_owned()));
+            return Err(refuse(
+                Code::RequestChanged.as_str(),
+                "the operator has not seen the latest change yet".to_owned(),
+            ));
         }
         if let Some(given) = expected.filter(|given| *given != id) {
-            return Err(refuse("RequestChanged", format!("the pending request is {id}, not {given}")));
+            return Err(refuse(Code::RequestChanged.as_str(), format!("the pending request is {id}, not {given}")));
         }
         Ok(Self { application, object, permissions, id })
     }
@@ -107,7 +113,7 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
             output::print(&permissions::text(review))?;
         }
         if !(args.dry_run || args.yes || args.id.is_some() || (is_text && confirm()?)) {
-            return Err(Report::new("ConfirmationRequired", "nothing was approved")
+            return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
                 .hint(format!("to approve this request, run the command with --id {}", pending.id)));
         }
     }

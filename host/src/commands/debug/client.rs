@@ -8,6 +8,7 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response, StatusCode, header};
 use barbless_cluster::TrustStore;
+use barbless_domain::reason::Code;
 use barbless_domain::shard::Shard;
 use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
@@ -36,11 +37,11 @@ trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 fn unreachable(error: &dyn std::error::Error) -> Report {
-    Report::of("OperatorUnreachable", error).hint(OTHER_WAYS)
+    Report::of(Code::OperatorUnreachable.as_str(), error).hint(OTHER_WAYS)
 }
 
 fn no_operator(namespace: &str, message: &str) -> Report {
-    Report::new("OperatorNotFound", message)
+    Report::new(Code::OperatorNotFound.as_str(), message)
         .at(format!("namespace {namespace}"))
         .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
 }
@@ -55,16 +56,15 @@ pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Repor
         return ask_holder(session, &config, &routing::lease_of(query.scope.namespace(), count), query).await;
     }
     if query.options.run.is_some() {
-        return Err(
-            Report::new("ShardRequired", "each replica numbers its own runs").hint("name the namespace with -n")
-        );
+        return Err(Report::new(Code::ShardRequired.as_str(), "each replica numbers its own runs")
+            .hint("name the namespace with -n"));
     }
     let mut answers = Vec::new();
     for index in 0..count {
         let query = Query { options: Options { shard: Some(index), ..query.options.clone() }, ..query.clone() };
         let answer = Box::pin(ask_holder(session, &config, &Shard::lease_name(index), &query)).await;
-        answers.push(answer.map_err(|report| match report.code.as_str() {
-            "OperatorUnreachable" | "ShardNotHeld" => {
+        answers.push(answer.map_err(|report| match Code::parse(&report.code) {
+            Some(Code::OperatorUnreachable | Code::ShardNotHeld) => {
                 let hint = "another replica takes it over when its Lease expires; the namespaces of other shards can be selected now";
                 Report { message: format!("shard {index}: {}", report.message), ..report }.hint(hint)
             }
@@ -98,8 +98,9 @@ fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value
 
 async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
     // Before the connection is made: a credential plugin may wait for the user.
-    let mut request = with_credentials(config, query).await.map_err(|error| Report::of("BadKubeconfig", &*error))?;
-    let tls = config.rustls_client_config().map_err(|error| Report::of("BadKubeconfig", &error))?;
+    let mut request =
+        with_credentials(config, query).await.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &*error))?;
+    let tls = config.rustls_client_config().map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
     if !tls.client_auth_cert_resolver.has_certs() {
         // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
         request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));
@@ -107,7 +108,7 @@ async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query
     let name = ServerName::try_from(SERVER_NAME).expect("the constant is a host name");
     let stream =
         TlsConnector::from(Arc::new(tls)).connect(name, dial(session, lease).await?).await.map_err(|error| {
-            Report::of("OperatorNotVerified", &error)
+            Report::of(Code::OperatorNotVerified.as_str(), &error)
                 .hint("no credentials were sent; check --operator-namespace and --operator-address")
         })?;
     exchange(stream, request).await
@@ -124,7 +125,9 @@ pub(super) async fn exchange(
         Ok::<_, BoxError>((response.status(), to_bytes(Body::new(response.into_body()), ANSWER_BYTES).await?))
     };
     match exchange.await.map_err(|error| unreachable(&*error))? {
-        (StatusCode::OK, body) => serde_json::from_slice(&body).map_err(|error| Report::of("BadAnswer", &error)),
+        (StatusCode::OK, body) => {
+            serde_json::from_slice(&body).map_err(|error| Report::of(Code::BadAnswer.as_str(), &error))
+        }
         (status, body) => Err(decode_error(status, &body)),
     }
 }

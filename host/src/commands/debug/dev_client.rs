@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use axum::body::Body;
 use axum::http::{Request, header};
+use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::query::Query;
 use secrecy::ExposeSecret as _;
@@ -31,10 +32,10 @@ impl DevClient {
             .header(header::HOST, self.address.to_string())
             .header(header::AUTHORIZATION, format!("Bearer {}", self.token))
             .body(Body::empty());
-        let request = request.map_err(|error| Report::of("BadKubeconfig", &error))?;
+        let request = request.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
         let stream = TcpStream::connect(self.address).await;
-        let stream =
-            stream.map_err(|it| Report::of("OperatorUnreachable", &it).hint("is barbless dev still running?"))?;
+        let stream = stream
+            .map_err(|it| Report::of(Code::OperatorUnreachable.as_str(), &it).hint("is barbless dev still running?"))?;
         super::client::exchange(stream, request).await
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_domain::release::history::NoSuchRevision;
 use barbless_domain::request::{ROLLBACK_TO, Requests};
 use barbless_engine::documents::{Revision, RollbackResult, Status, convert};
@@ -36,7 +37,7 @@ pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     session.within(async { annotate.await.map_err(refusal) }).await?;
     if args.wait {
         let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &id, &value))).await;
-        let late = || Report::new("TimedOut", format!("the rollback goes on after {:?}", args.timeout));
+        let late = || Report::new(Code::TimedOut.as_str(), format!("the rollback goes on after {:?}", args.timeout));
         waited.map_err(|_| late().hint(format!("see barbless why {name}")))?.map_err(|report| report.at(&name))?;
     }
     let namespace = scope.namespace().map(str::to_owned);
@@ -71,7 +72,7 @@ async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &s
         match object["metadata"]["annotations"][ROLLBACK_TO].as_str() {
             None => return Ok(()),
             Some(other) if other != revision => {
-                return Err(Report::new("RequestChanged", "somebody has asked for another revision"));
+                return Err(Report::new(Code::RequestChanged.as_str(), "somebody has asked for another revision"));
             }
             Some(_) => {}
         }

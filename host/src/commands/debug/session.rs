@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::Report;
@@ -34,7 +35,9 @@ impl Connection {
     /// As if no flag were given.
     pub(crate) fn from_environment() -> Result<Self, Report> {
         let matches = Self::augment_args(clap::Command::new("barbless")).try_get_matches_from(["barbless"]);
-        matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(|it| Report::of("BadArguments", &it))
+        matches
+            .and_then(|matches| Self::from_arg_matches(&matches))
+            .map_err(|it| Report::of(Code::BadArguments.as_str(), &it))
     }
 }
 
@@ -51,7 +54,8 @@ impl Session {
             config.auth_info.impersonate = Some(user.clone());
             config.auth_info.impersonate_groups = Some(args.as_group.clone());
         }
-        let client = kube::Client::try_from(config.clone()).map_err(|error| Report::of("BadKubeconfig", &error))?;
+        let client =
+            kube::Client::try_from(config.clone()).map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
         Ok(Self { args: args.clone(), config: Box::new(config), cluster: Cluster::new(client), local: None })
     }
 
@@ -63,9 +67,8 @@ impl Session {
         let (namespace, name) =
             text.split_once(['/', '.']).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
         if let Some(flag) = flag.filter(|flag| *flag != namespace) {
-            return Err(
-                Report::new("BadName", format!("'{text}' is not in the namespace '{flag}'")).hint("omit --namespace")
-            );
+            return Err(Report::new(Code::BadName.as_str(), format!("'{text}' is not in the namespace '{flag}'"))
+                .hint("omit --namespace"));
         }
         ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad))
     }
@@ -126,7 +129,8 @@ impl Session {
                 return work.await;
             }
             tokio::time::timeout(limit, work).await.map_err(|_| {
-                Report::new("TimedOut", format!("no response within {limit:?}")).hint("increase --request-timeout")
+                Report::new(Code::TimedOut.as_str(), format!("no response within {limit:?}"))
+                    .hint("increase --request-timeout")
             })?
         }
     }
@@ -135,7 +139,7 @@ impl Session {
     pub(crate) async fn recording(&self, scope: Scope, run: u64) -> Result<Recording, Report> {
         let options = Options { run: Some(run), ..Options::default() };
         serde_json::from_value(self.ask(&Query { scope, view: View::Recording, options }).await?).map_err(|_| {
-            Report::new("BadAnswer", "the operator's record cannot be read")
+            Report::new(Code::BadAnswer.as_str(), "the operator's record cannot be read")
                 .hint("use the operator's version of barbless")
         })
     }

@@ -3,6 +3,7 @@
 use barbless_cluster::{ApplicationEvent, Cluster, MalformedApplication, SeenApplication};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{Handle, SpecObserver};
 use futures::StreamExt as _;
 
@@ -92,12 +93,12 @@ fn unserved(event: &ApplicationEvent, id: &ApplicationId, package: &str) -> Vec<
 fn not_served(other: &ApplicationId, wanted: &str, id: &ApplicationId, package: &str) -> Failure {
     let (namespace, name) = (other.namespace(), other.name());
     if wanted != package {
-        return Failure::new("PackageUnknown", format!("barbless dev has package '{package}', and not '{wanted}'"))
-            .hint(format!(
-                "run barbless dev on the folder of that package, with --namespace {namespace} --name {name}"
-            ));
+        return Code::PackageUnknown.failure(format!("barbless dev has package '{package}', and not '{wanted}'")).hint(
+            format!("run barbless dev on the folder of that package, with --namespace {namespace} --name {name}"),
+        );
     }
-    Failure::new("NotServed", format!("barbless dev manages only one application: {id}"))
+    Code::NotServed
+        .failure(format!("barbless dev manages only one application: {id}"))
         .hint(format!("run it with --namespace {namespace} --name {name}"))
 }
 

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use barbless_cluster::Cluster;
 use barbless_domain::configuration::KIND;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::platform;
 use barbless_engine::process::interrupted;
@@ -68,7 +69,8 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
     let mut web = None;
     if let Some(listener) = listener {
-        let mut config = kube::Config::new(server.url().parse().map_err(|it| Report::of("InternalError", &it))?);
+        let mut config =
+            kube::Config::new(server.url().parse().map_err(|it| Report::of(Code::InternalError.as_str(), &it))?);
         config.default_namespace.clone_from(&args.namespace);
         let session = debug::Session::local(Arc::<Shared>::clone(operator.shared()), config, kubeconfig)?;
         ui.heading(&format!("│  web UI: {}", web.insert(web::Server::start(listener, session, true)).url));
@@ -89,7 +91,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     };
     let (operated, lived) = tokio::join!(operating, living);
     let cut_short = || match args.once {
-        true => Err(Report::new("Interrupted", "stopped by the user")),
+        true => Err(Report::new(Code::Interrupted.as_str(), "stopped by the user")),
         false => Ok(barbless_domain::leftovers::Leftovers::default()),
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
@@ -105,7 +107,7 @@ fn script(args: &Dev) -> Result<Script, Report> {
     if args.name.is_some() || args.grants.is_some() || !script.settings.is_empty() || !script.change.settings.is_empty()
     {
         return Err(Report::new(
-            "BadArguments",
+            Code::BadArguments.as_str(),
             "settings, --name and --grants are for one package, and this is a platform",
         )
         .hint("list ModuleConfigs among the objects of dev.yaml; try grants with barbless operator --config"));
@@ -124,12 +126,13 @@ fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Rep
     let configuration = json!({
         "kind": KIND, "platform": platform, "grants": grants, "unattendedDeletion": true, "enforcement": "audit",
     });
-    std::fs::write(&file, configuration.to_string()).map_err(|error| Report::of("FileUnwritable", &error))?;
+    std::fs::write(&file, configuration.to_string())
+        .map_err(|error| Report::of(Code::FileUnwritable.as_str(), &error))?;
     // The Lease outlasts the sleep of a laptop.
     let words = ["operator", "--secure-listen=127.0.0.1:0", "--lease-duration=24h"];
     let command = config::Operator::augment_args(clap::Command::new("operator")).mut_args(|flag| flag.env(None));
     let defaults = command.try_get_matches_from(words).and_then(|matches| config::Operator::from_arg_matches(&matches));
-    let defaults = defaults.map_err(|error| Report::of("InternalError", &error))?;
+    let defaults = defaults.map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
     let operator = config::Operator {
         modules: Some(args.package.clone()),
         bundle: args.bundle.clone().unwrap_or(defaults.bundle),

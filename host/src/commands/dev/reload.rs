@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::process::blocking;
 use barbless_engine::report::{Report, failure_of};
@@ -92,7 +93,9 @@ pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watc
     watcher.accept_components();
     let (manifest, grants) = (manifest?, grants(args.grants.as_deref())?);
     if manifest.name != session.manifest.name {
-        return Err(Report::new("BadName", "the name of the package changed").hint("start barbless dev again"));
+        return Err(
+            Report::new(Code::BadName.as_str(), "the name of the package changed").hint("start barbless dev again")
+        );
     }
     let spec = json!({"packageVersion": manifest.version.to_string()});
     session.cluster.patch_application(&session.id, &spec).await?;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::replica::Replica;
@@ -22,7 +23,7 @@ pub(super) async fn listen(args: &Dev) -> Result<Option<web::Endpoint>, Report> 
 /// A private folder that is removed on exit.
 pub(super) fn scratch() -> Result<tempfile::TempDir, Report> {
     let folder = tempfile::Builder::new().prefix("barbless-dev-").permissions(Permissions::from_mode(0o700)).tempdir();
-    folder.map_err(|error| Report::of("FileUnwritable", &error))
+    folder.map_err(|error| Report::of(Code::FileUnwritable.as_str(), &error))
 }
 
 /// An application that runs without an operator. A reload may replace its reconciler.
@@ -54,7 +55,7 @@ impl Replica for Local {
 impl Local {
     /// `api` is the URL of the development cluster.
     pub(super) fn serve(self, endpoint: web::Endpoint, api: &str, kubeconfig: PathBuf) -> Result<web::Server, Report> {
-        let url = api.parse().map_err(|error| Report::of("InternalError", &error))?;
+        let url = api.parse().map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
         let mut config = kube::Config::new(url);
         self.id.namespace().clone_into(&mut config.default_namespace);
         Ok(web::Server::start(endpoint, debug::Session::local(Arc::new(self), config, kubeconfig)?, true))

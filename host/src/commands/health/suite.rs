@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use barbless_domain::reason::Code;
 use barbless_engine::health::{HealthChecks, files};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_health::{Case, Checks, Health, Limits, cases};
@@ -35,7 +36,8 @@ pub(crate) fn test(directory: &Path, output: Output) -> Result<Exit, Report> {
         let path = folder.join("health_test.yaml");
         let text = path.is_file().then(|| files::text(&path)).transpose()?;
         let cases = text.as_deref().map_or(Ok(Vec::new()), cases).map_err(|why| {
-            files::malformed("BadHealthTest", &path, why).hint("each of `tests` has an inputPath and a healthStatus")
+            files::malformed(Code::BadHealthTest.as_str(), &path, why)
+                .hint("each of `tests` has an inputPath and a healthStatus")
         })?;
         for case in &cases {
             ran.push(Ran { name: format!("{name}/{}", case.input_path), failure: run(&checks, &folder, case).err() });

@@ -6,6 +6,7 @@ use barbless_domain::grant::Permission;
 use barbless_domain::grant::needs::permission_list;
 use barbless_domain::package::MANIFEST;
 use barbless_domain::package::document::Document;
+use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::Report;
 use serde_json::json;
@@ -23,7 +24,7 @@ pub(super) fn block(permissions: &[Permission]) -> String {
 /// Adds the missing permissions to the manifest in a folder.
 pub(super) fn add(folder: &Path, declared: &[Permission], missing: &[Permission]) -> Result<(), Report> {
     let failed = |path: &Path, why: &str| {
-        Report::new("ManifestUnwritable", why)
+        Report::new(Code::ManifestUnwritable.as_str(), why)
             .at(path.display().to_string())
             .hint("paste the printed block into the manifest, or into the operator's grant")
     };

@@ -7,6 +7,7 @@ use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::event::Desired;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::resources::ResourceRequest;
 use barbless_domain::settings_from::SettingsSource;
@@ -126,7 +127,8 @@ async fn development(
         controllers: false,
         ..Config::default()
     };
-    let devcluster = DevCluster::start(config).await.map_err(|error| Report::of("DevClusterFailed", &error))?;
+    let devcluster =
+        DevCluster::start(config).await.map_err(|error| Report::of(Code::DevClusterFailed.as_str(), &error))?;
     let client = local_cluster::client_of(&devcluster);
     let cluster = Cluster::new(client.clone());
     local_package::prepare_cluster(&cluster, id, &script).await?;
@@ -144,9 +146,10 @@ async fn development(
 fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
     let path = dir.join("cluster").join(DATA_FILE);
     let place = path.display().to_string();
-    let unusable = |error: &std::io::Error| Report::new("DataDirUnusable", error.to_string()).at(place.clone());
+    let unusable =
+        |error: &std::io::Error| Report::new(Code::DataDirUnusable.as_str(), error.to_string()).at(place.clone());
     let file = File::open(&path).map_err(|error| match error.kind() {
-        std::io::ErrorKind::NotFound => Report::new("ClusterNotFound", "there is no development cluster")
+        std::io::ErrorKind::NotFound => Report::new(Code::ClusterNotFound.as_str(), "there is no development cluster")
             .at(place.clone())
             .hint("create one with barbless dev PACKAGE --data-dir DIR"),
         _ => unusable(&error),
@@ -155,7 +158,7 @@ fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
     match file.try_lock_shared() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
-            return Err(Report::new("DataDirInUse", "another process has the development cluster open")
+            return Err(Report::new(Code::DataDirInUse.as_str(), "another process has the development cluster open")
                 .at(place)
                 .hint("stop barbless dev first, or plan against its API with --kubeconfig"));
         }

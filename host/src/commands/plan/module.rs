@@ -5,6 +5,7 @@ use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule};
 use barbless_domain::converge::Provided;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::package::{Manifest, Package};
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::reconciler::latest_settings;
@@ -21,7 +22,7 @@ use crate::local_platform::{self, LocalPlatform};
 
 /// Its identity, unless the cluster has the modules in another namespace.
 pub(super) fn identity(args: &Plan, manifest: &Manifest) -> Result<ApplicationId, Report> {
-    let usage = |message: &str| Err(Report::new("BadArguments", message).exit(Exit::Usage));
+    let usage = |message: &str| Err(Report::new(Code::BadArguments.as_str(), message).exit(Exit::Usage));
     if manifest.name == ApplicationId::GLOBAL {
         return usage("the global hooks have no release to plan");
     }
@@ -49,8 +50,8 @@ pub(super) async fn prepare(
     }
     if let Some(config) = read(&cluster, MODULE_CONFIG, id.name()).await? {
         let at = |report: Report| report.at(format!("ModuleConfig {}", id.name()));
-        let spec =
-            ModuleConfigSpec::deserialize(&config["spec"]).map_err(|it| at(Report::of("BadModuleConfig", &it)))?;
+        let spec = ModuleConfigSpec::deserialize(&config["spec"])
+            .map_err(|it| at(Report::of(Code::BadModuleConfig.as_str(), &it)))?;
         said.maintenance = spec.maintenance.is_some();
         if args.settings.is_none() {
             let converted = latest_settings(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::io::Read as _;
 use std::path::Path;
 
+use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, files};
 use barbless_template::{self as template, Assigned};
@@ -36,7 +37,7 @@ pub(super) fn settings(args: &Render) -> Result<Map<String, Value>, Report> {
             Value::Object(more) => template::merge(&mut given, more),
             Value::Null => {}
             _ => {
-                let report = Report::new("BadSettings", "settings must be a map");
+                let report = Report::new(Code::BadSettings.as_str(), "settings must be a map");
                 return Err(report.at(path.display().to_string()));
             }
         }
@@ -66,7 +67,7 @@ fn assign(args: &Render, given: &mut Map<String, Value>) -> Result<(), Report> {
             template::assign(given, line, how).map_err(|message| {
                 // The line itself may hold a secret.
                 let exit = if missing.get() { Exit::NotFound } else { Exit::Usage };
-                Report::new("BadSet", format!("failed parsing {flag} data: {message}")).exit(exit)
+                Report::new(Code::BadSet.as_str(), format!("failed parsing {flag} data: {message}")).exit(exit)
             })?;
         }
     }
@@ -82,9 +83,10 @@ fn text_of(path: &Path) -> Result<String, Report> {
             .lock()
             .take(FILE_BYTES + 1)
             .read_to_end(&mut bytes)
-            .map_err(|error| Report::new("FileUnreadable", error.to_string()).at("standard input"))?;
+            .map_err(|error| Report::new(Code::FileUnreadable.as_str(), error.to_string()).at("standard input"))?;
         if bytes.len() as u64 > FILE_BYTES {
-            return Err(Report::new("FileTooLarge", format!("larger than {FILE_BYTES} bytes")).at("standard input"));
+            return Err(Report::new(Code::FileTooLarge.as_str(), format!("larger than {FILE_BYTES} bytes"))
+                .at("standard input"));
         }
         bytes
     } else {
@@ -92,5 +94,5 @@ fn text_of(path: &Path) -> Result<String, Report> {
     };
     barbless_yaml::decode(&bytes)
         .map(String::from)
-        .map_err(|error| Report::new("NotUtf8", error.to_string()).at(place).exit(Exit::Usage))
+        .map_err(|error| Report::new(Code::NotUtf8.as_str(), error.to_string()).at(place).exit(Exit::Usage))
 }

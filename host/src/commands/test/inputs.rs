@@ -9,6 +9,7 @@ use barbless_domain::hook::{
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
+use barbless_domain::reason::Code;
 use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values::Values;
 use barbless_engine::reconciler::HookTestRunner;
@@ -40,14 +41,18 @@ pub(super) async fn prepare(
     let at = |key: &str| join(&case.pointer, key);
     let names: Vec<&str> = trial.hooks().map(|hook| hook.name.as_str()).collect();
     let Some(hook) = trial.hooks().find(|hook| hook.name == case.hook) else {
-        let problem = document.problem("UnknownHook", &at("hook"), format!("the package has no hook '{}'", case.hook));
+        let problem = document.problem(
+            Code::UnknownHook.as_str(),
+            &at("hook"),
+            format!("the package has no hook '{}'", case.hook),
+        );
         let hint = like(&case.hook, &names, "the hooks are");
         return Err(vec![Problem { hint: Some(hint), ..problem }]);
     };
     let mut problems = Vec::new();
     let trigger = case.trigger.clone().unwrap_or_else(|| first_trigger(hook));
     if let Some((message, hint)) = unfit_trigger(hook, &trigger) {
-        let problem = document.problem("BadTrigger", &at("trigger"), message);
+        let problem = document.problem(Code::BadTrigger.as_str(), &at("trigger"), message);
         problems.push(Problem { hint: Some(hint), ..problem });
     }
     let values = match values_of(case, trial) {
@@ -172,7 +177,7 @@ async fn snapshots_of(
     let known: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
     for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str())) {
         let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
-        let problem = document.problem("UnknownBinding", &join(&pointer, name), message);
+        let problem = document.problem(Code::UnknownBinding.as_str(), &join(&pointer, name), message);
         problems.push(Problem { hint: Some(like(name, &known, "its kubernetes bindings are")), ..problem });
     }
     let mut snapshots = BTreeMap::new();
@@ -224,7 +229,7 @@ async fn projected(
         if let Some(why) = unselected(binding, &object, only) {
             let message = format!("binding '{}' does not select this object: {why}", binding.name);
             let hint = "change the object to match the binding, or remove it: the hook would not see it".to_owned();
-            problems.push(Problem { hint: Some(hint), ..document.problem("NotSelected", &at, message) });
+            problems.push(Problem { hint: Some(hint), ..document.problem(Code::NotSelected.as_str(), &at, message) });
             continue;
         }
         match trial.project(&hook.name, binding, &object).await {
@@ -233,7 +238,8 @@ async fn projected(
                 let message = format!("the filter of binding '{}' fails: {why}", binding.name);
                 let hint =
                     "in a cluster the snapshot would be unavailable: set notSynchronised to the reason".to_owned();
-                problems.push(Problem { hint: Some(hint), ..document.problem("FilterFailed", &at, message) });
+                problems
+                    .push(Problem { hint: Some(hint), ..document.problem(Code::FilterFailed.as_str(), &at, message) });
             }
         }
     }

@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use barbless_domain::package::document::{Document, join};
+use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use serde_json::Value;
 
@@ -53,7 +54,7 @@ pub(super) fn expectations(document: &Document, text: &str, changes: &[(&Case, V
 }
 
 fn cannot(file: &str) -> Report {
-    Report::new("CannotRewrite", "the file cannot be updated without unintended changes")
+    Report::new(Code::CannotRewrite.as_str(), "the file cannot be updated without unintended changes")
         .at(file)
         .hint("write the cases in block style, each key on a line of its own, and without aliases")
 }
@@ -151,8 +152,9 @@ pub(super) fn appended(document: &Document, text: &str, case: &Value) -> Result<
 /// # Errors
 /// If it cannot be written.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), Report> {
-    let failed =
-        |error: &std::io::Error| Report::new("FileUnwritable", error.to_string()).at(path.display().to_string());
+    let failed = |error: &std::io::Error| {
+        Report::new(Code::FileUnwritable.as_str(), error.to_string()).at(path.display().to_string())
+    };
     let folder = match path.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => folder,
         _ => Path::new("."),

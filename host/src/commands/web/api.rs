@@ -9,6 +9,7 @@ use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, encode_error};
@@ -77,8 +78,11 @@ async fn answer<T: Serialize + Send + 'static>(
     let runtime = tokio::runtime::Handle::current();
     let done =
         tokio::task::spawn_blocking(move || runtime.block_on(api.stopped.run_until_cancelled(Box::pin(work(&api)))));
-    let result = done.await.unwrap_or_else(|error| Some(Err(Report::of("InternalError", &error))));
-    match result.unwrap_or_else(|| Err(Report::new("Interrupted", "barbless is stopping"))).map_err(encode_error) {
+    let result = done.await.unwrap_or_else(|error| Some(Err(Report::of(Code::InternalError.as_str(), &error))));
+    match result
+        .unwrap_or_else(|| Err(Report::new(Code::Interrupted.as_str(), "barbless is stopping")))
+        .map_err(encode_error)
+    {
         Ok(document) => Json(document).into_response(),
         Err((status, document)) => (status, Json(document)).into_response(),
     }
@@ -89,7 +93,7 @@ impl Api {
         let query = Query::parse(uri)?;
         // Commands reach `barbless dev` here, and its cluster hides nothing from any client.
         if query.reveals() && !self.is_dev {
-            return Err(Report::new("Forbidden", "the web UI does not show secrets")
+            return Err(Report::new(Code::Forbidden.as_str(), "the web UI does not show secrets")
                 .hint("use a command with --show-secrets")
                 .exit(Exit::Denied));
         }
@@ -112,7 +116,7 @@ impl Api {
 
     async fn act(&self, body: &[u8]) -> Result<Value, Report> {
         let Request { application, action } =
-            serde_json::from_slice(body).map_err(|error| Report::of("BadQuery", &error))?;
+            serde_json::from_slice(body).map_err(|error| Report::of(Code::BadQuery.as_str(), &error))?;
         let (session, scope) = (&self.session, self.session.one(&application, None)?);
         match action {
             Action::Retry => Ok(json!(requests::retry(session, &scope).await?)),

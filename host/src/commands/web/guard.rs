@@ -9,6 +9,7 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_operator::inspect_api::query::encode_error;
 use sha2::{Digest as _, Sha256};
@@ -40,12 +41,15 @@ impl Guard {
         let value = |name| request.headers().get(name).map(|it: &HeaderValue| it.to_str().unwrap_or_default());
         let host = value(header::HOST).unwrap_or_default();
         if !is_loopback(host) || value(header::ORIGIN).is_some_and(|it| it.strip_prefix("http://") != Some(host)) {
-            let report = Report::new("ForeignOrigin", "the request is for another host, or comes from another site");
+            let report = Report::new(
+                Code::ForeignOrigin.as_str(),
+                "the request is for another host, or comes from another site",
+            );
             return Some((StatusCode::FORBIDDEN, report.hint("open the URL that barbless printed")));
         }
         let digest: [u8; 32] = Sha256::digest(value(header::AUTHORIZATION).unwrap_or_default()).into();
         (request.uri().path().starts_with("/api") && digest != self.digest).then(|| {
-            let report = Report::new("BadToken", "the token is missing, or is from an earlier start");
+            let report = Report::new(Code::BadToken.as_str(), "the token is missing, or is from an earlier start");
             (StatusCode::UNAUTHORIZED, report.hint("open the URL that barbless printed"))
         })
     }

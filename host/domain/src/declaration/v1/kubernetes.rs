@@ -9,6 +9,7 @@ use crate::identity::Gvk;
 use crate::package::document::join;
 use crate::package::nearest;
 use crate::package::reader::At;
+use crate::reason::Code;
 
 const KNOWN: [&str; 17] = [
     "name",
@@ -54,7 +55,7 @@ impl<'a> Parser<'a> {
         }
         for key in DEAD.iter().filter(|key| node.value.get(key).is_some()) {
             let message = format!("'{key}' has no effect, here or in shell-operator");
-            self.report("DeadField", &join(&node.pointer, key), message, Some("remove it"));
+            self.report(Code::DeadField.as_str(), &join(&node.pointer, key), message, Some("remove it"));
         }
         let Common { group, includes, has_queue } = self.common(node, "kubernetes binding", snapshots);
         let gvk = self.gvk(node);
@@ -79,7 +80,7 @@ impl<'a> Parser<'a> {
         if filter == Projection::Whole && !keep_full {
             let message = "without a jqFilter nothing of the objects would be kept";
             let hint = Some("add a jqFilter, or remove keepFullObjectsInMemory");
-            self.report("BadValue", &join(&node.pointer, "keepFullObjectsInMemory"), message, hint);
+            self.report(Code::BadValue.as_str(), &join(&node.pointer, "keepFullObjectsInMemory"), message, hint);
         }
         let watch = self.events(node, "watchEvent");
         let execute = self.events(node, "executeHookOnEvent");
@@ -88,7 +89,7 @@ impl<'a> Parser<'a> {
         if !wait_for_synchronization && !has_queue {
             let message = "shell-operator ignores this without a queue and waits for the binding";
             let hint = Some("remove it, or name a queue");
-            self.report("BadValue", &join(&node.pointer, "waitForSynchronization"), message, hint);
+            self.report(Code::BadValue.as_str(), &join(&node.pointer, "waitForSynchronization"), message, hint);
         }
         let (api_version, kind) = gvk?;
         Some(KubernetesBinding {
@@ -118,7 +119,7 @@ impl<'a> Parser<'a> {
         let version = version.map(|(pointer, version)| {
             let good = Gvk::parse(version, "Kind").map_err(|error| {
                 let message = format!("'{}' is not a valid apiVersion: {}", shown(version), error.reason);
-                self.report("BadKind", &pointer, message, Some("for example v1 or apps/v1"));
+                self.report(Code::BadKind.as_str(), &pointer, message, Some("for example v1 or apps/v1"));
             });
             good.map(|_| version)
         });
@@ -126,7 +127,7 @@ impl<'a> Parser<'a> {
         let text = self.string(&kind)?;
         if let Err(error) = Gvk::parse("v1", text) {
             let message = format!("'{}' is not a valid kind: {}", shown(text), error.reason);
-            self.report("BadKind", &kind.pointer, message, Some("for example Deployment"));
+            self.report(Code::BadKind.as_str(), &kind.pointer, message, Some("for example Deployment"));
             return None;
         }
         match version.transpose().ok()? {
@@ -135,7 +136,12 @@ impl<'a> Parser<'a> {
                 let known = kinds::preferred(text);
                 if known.is_none() {
                     let message = format!("'{}' is not a built-in kind, so apiVersion is required", text);
-                    self.report("MissingKey", &kind.pointer, message, Some("add `apiVersion: <group>/<version>`"));
+                    self.report(
+                        Code::MissingKey.as_str(),
+                        &kind.pointer,
+                        message,
+                        Some("add `apiVersion: <group>/<version>`"),
+                    );
                 }
                 known.map(|(version, kind)| (version.to_owned(), kind.to_owned()))
             }
@@ -165,7 +171,7 @@ impl<'a> Parser<'a> {
         }
         let empty = node.value.as_object().is_some_and(serde_json::Map::is_empty);
         if empty {
-            self.report("BadValue", &node.pointer, "must not be empty", Some("remove the key"));
+            self.report(Code::BadValue.as_str(), &node.pointer, "must not be empty", Some("remove the key"));
         }
         !empty
     }
@@ -264,7 +270,7 @@ impl<'a> Parser<'a> {
 
     fn foreign_unless_in(&mut self, namespace: Option<&String>, pointer: &str, what: &str) {
         let message = format!("{what}: hooks of an application see its own namespace only");
-        let problem = self.reader.document.problem("ForeignNamespace", pointer, message);
+        let problem = self.reader.document.problem(Code::ForeignNamespace.as_str(), pointer, message);
         let hint = "remove it: objects of the application's own namespace are selected anyway";
         self.namespaces.push((namespace.cloned(), problem.hint(hint)));
     }
@@ -285,7 +291,7 @@ impl<'a> Parser<'a> {
             let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
             let message = format!("must be one of {}, not '{}'", known.join(", "), shown(text));
             let hint = nearest(text, &known).map(|nearest| format!("did you mean '{nearest}'?"));
-            self.reader.report("BadValue", &node.pointer, message, hint);
+            self.reader.report(Code::BadValue.as_str(), &node.pointer, message, hint);
         }
         found.map(|(_, meaning)| *meaning)
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{ANY_EDITION, Folder, MODULES, own_switch, switch_files, switches};
 use crate::module::values_key;
 use crate::package::{PackageSource, Problem, nearest};
+use crate::reason::Code;
 
 /// Every platform has this bundle.
 const DEFAULT_BUNDLE: &str = "default";
@@ -41,7 +42,7 @@ impl Folder {
         let known = Vec::from_iter(known.values().map(String::as_str));
         let message = format!("there is no bundle '{bundle}'; the bundles are: {}", known.join(", "));
         let [_, file] = switch_files(bundle);
-        Err(Problem::new("UnknownBundle", MODULES, "", message)
+        Err(Problem::new(Code::UnknownBundle.as_str(), MODULES, "", message)
             .hint(format!("{guess}correct --bundle, or define the bundle by creating {file}")))
     }
 

@@ -8,6 +8,7 @@ use super::{Files, Folder, exclude_within_groups, with_key, with_manifest};
 use crate::deckhouse::ignored::manifest_document;
 use crate::module::{Module, values_key};
 use crate::package::{MODULE_MANIFEST, Package, PackageSource, Problem};
+use crate::reason::Code;
 
 impl Folder {
     /// Checks the files that were downloaded as this module and version. `switches` are those of the directory.
@@ -32,7 +33,8 @@ impl Folder {
             Files { modules: [(name.to_owned(), source)].into(), switches: switches.clone(), ..Files::default() };
         let loaded = Self::load(files, bundle, edition)?.modules.pop();
         loaded.filter(|(it, _)| it.name == name && it.version == *version).ok_or_else(|| {
-            let problem = Problem::new("BundleMismatch", "", "", "its manifest has another name or version");
+            let problem =
+                Problem::new(Code::BundleMismatch.as_str(), "", "", "its manifest has another name or version");
             vec![problem.hint("publish the module under its own name and version")]
         })
     }
@@ -52,7 +54,9 @@ impl Folder {
         let (mut folder, key) = (self.without_module(&added.0.name), values_key(&added.0.name));
         if let Some((other, _)) = folder.modules.iter().find(|(it, _)| values_key(&it.name) == key) {
             let message = format!("the name '{key}' in values is taken by the module {}", other.name);
-            return Err(vec![Problem::new("DuplicateModule", "", "", message).hint("rename or remove one of them")]);
+            return Err(vec![
+                Problem::new(Code::DuplicateModule.as_str(), "", "", message).hint("rename or remove one of them"),
+            ]);
         }
         folder.modules.push(added);
         for (module, package) in &mut folder.modules {

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::event::Failure;
 use crate::package::Package;
+use crate::reason::Code;
 use crate::release::forecast::{Foreseen, PlannedChange, Role};
 use crate::release::{Plan, ReleaseObject};
 use crate::request::{FIELD_CONFLICTS, TAKE_OVER_ALLOW_CHANGES};
@@ -59,7 +60,7 @@ impl Adoption<'_> {
         }
         let message =
             format!("Helm release '{}' cannot be adopted unchanged:\n{}", plan.application.name(), lines.join("\n"));
-        Err(Failure::new("AdoptionBlocked", message).hint(hints.join("; ")))
+        Err(Code::AdoptionBlocked.failure(message).hint(hints.join("; ")))
     }
 
     fn disruptions(&self, plan: &Plan, object: &Foreseen) -> Vec<String> {
@@ -99,12 +100,12 @@ fn obstacle(object: &Foreseen) -> Option<(String, String)> {
             );
             return Some((fields.join(", "), hint));
         }
-        PlannedChange::Refused { reason, message } => match reason.as_str() {
-            "ObjectNotOwned" => (message.clone(), "delete the object, or remove it from the release"),
-            "UnsafeDefinition" => (message.clone(), "use a chart whose CRD has all installed versions"),
+        PlannedChange::Refused { reason, message } => match Code::parse(reason) {
+            Some(Code::ObjectNotOwned) => (message.clone(), "delete the object, or remove it from the release"),
+            Some(Code::UnsafeDefinition) => (message.clone(), "use a chart whose CRD has all installed versions"),
             // A new object may depend on another new one, which a dry run does not create.
             _ if object.before.is_none() => return None,
-            "ImmutableField" => (
+            Some(Code::ImmutableField) => (
                 format!("an immutable field would change; the differences are in {}", changed_fields(object)),
                 "use the chart version and values that Helm installed, or delete the object so that it is recreated",
             ),

@@ -7,6 +7,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, Scope};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, LabelSelector};
 use barbless_domain::identity::Gvk;
+use barbless_domain::reason::Code;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::Value;
@@ -40,7 +41,7 @@ impl Selection {
     ) -> Result<Self, Failure> {
         let id = &env.id;
         let gvk = Gvk::parse(&binding.api_version, &binding.kind)
-            .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
+            .map_err(|error| Code::BadBinding.failure(error.to_string()))?;
         let scope = match env.cluster.resolve(&gvk).await {
             Ok(resource) => resource.scope,
             // A watch of all namespaces would take a cluster-scoped kind as well, so nothing is guessed.

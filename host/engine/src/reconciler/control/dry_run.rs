@@ -13,6 +13,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::ApplicationInput;
 use barbless_domain::pipeline::{App, Order, Turn};
 use barbless_domain::queue::{Ticket, Time};
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::values::Computed;
@@ -168,7 +169,7 @@ impl DryRunPerformer {
                 unmet if goal == Goal::Survey || unmet.is_empty() => Answer::Requirements(Vec::new()),
                 unmet => {
                     let hint = "install the required dependencies, or use another version of the package";
-                    Failure::new("RequirementsNotMet", unmet.join("\n")).hint(hint).into()
+                    Code::RequirementsNotMet.failure(unmet.join("\n")).hint(hint).into()
                 }
             },
             Effect::EnsureCrds { .. } if goal != Goal::Plan => {
@@ -238,7 +239,7 @@ impl DryRunPerformer {
             | Effect::Warn(_)
             | Effect::Cancel { .. }
             | Effect::WriteStatus(_) => {
-                Failure::new("InternalError", format!("a dry run cannot {}", words(&effect))).into()
+                Code::InternalError.failure(format!("a dry run cannot {}", words(&effect))).into()
             }
         }))
     }

@@ -10,6 +10,7 @@ use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
 use barbless_domain::pipeline::inspect::QueueView;
+use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
 use barbless_domain::run::{RunRecord, SnapshotState};
 use barbless_domain::schedule::Zone;
@@ -75,7 +76,8 @@ impl Inspection {
     pub async fn render(&mut self) -> Result<(), Failure> {
         let configured = self.package.is_some() && self.parts.packages.data().values.is_some();
         let Some(desired) = self.app.desired().filter(|_| configured) else {
-            return Err(Failure::new("NotConfigured", "the package is not loaded, or has no valid settings yet")
+            return Err(Code::NotConfigured
+                .failure("the package is not loaded, or has no valid settings yet")
                 .hint(format!("barbless why {}", spelled(self.namespace(), self.app.id().name()))));
         };
         let intent = self.app.intent();

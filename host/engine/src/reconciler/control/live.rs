@@ -10,6 +10,7 @@ use barbless_domain::hook::Trigger;
 use barbless_domain::input::{ApplicationInput, Intent};
 use barbless_domain::pipeline::App;
 use barbless_domain::queue::{Ticket, Time};
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_domain::status::Status;
 use tokio::sync::{mpsc, watch};
@@ -122,7 +123,7 @@ impl LivePerformer {
                 {
                     let message =
                         format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
-                    self.warn(Failure::new("DeleteHooksNotRun", message));
+                    self.warn(Code::DeleteHooksNotRun.failure(message));
                 }
                 let (parts, intent, busy) = (Arc::clone(&self.parts), state.read(App::intent), Arc::clone(&self.busy));
                 let (stop, span) = (Stop::default(), self.spans.of(&effect));
@@ -235,7 +236,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     let work = tokio::spawn(act(Arc::clone(&parts), intent.clone(), effect, stop).in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %parts.env.id, %error, "an effect panicked: this is a bug in Barbless");
-        Answer::Failed(Failure::new("InternalError", format!("{what}: the host failed ({error})")))
+        Answer::Failed(Code::InternalError.failure(format!("{what}: the host failed ({error})")))
     });
     if shown {
         let (mut text, failed) = match (&answer, answer.failure()) {

@@ -6,6 +6,7 @@ use barbless_cluster::{Cluster, Foreseen, PlannedChange, Role, harmless};
 use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, ApprovalRequest};
 use barbless_domain::input::ApplicationInput;
+use barbless_domain::reason::Code;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -33,7 +34,7 @@ impl Handle {
     /// What the pending version would change if it were approved. Its hooks and templates run with the requested
     /// permissions, so only a user who may approve them must get here. They write nothing and send no HTTP request.
     pub async fn plan_pending_approval(&self) -> Result<ApprovalPlan, Failure> {
-        let nothing = || Failure::new("NothingToApprove", "nothing is waiting for approval");
+        let nothing = || Code::NothingToApprove.failure("nothing is waiting for approval");
         let (parts, app) = (self.parts.upgrade().ok_or_else(nothing)?, self.state());
         let Instance { id, bundles, grants, approval_source, .. } = &parts.env.instance;
         let pending = app.pending_permissions().cloned();
@@ -43,7 +44,7 @@ impl Handle {
             return Err(nothing());
         };
         if desired.deleting {
-            return Err(Failure::new("Deleting", "it is being deleted; an approval lets its delete hooks run"));
+            return Err(Code::Deleting.failure("it is being deleted; an approval lets its delete hooks run"));
         }
         if app.status().summary.state != AWAITING_APPROVAL {
             return Err(nothing());

@@ -7,6 +7,7 @@ use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions};
+use barbless_domain::reason::Code;
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
 use barbless_domain::values::SETTINGS;
 use futures::StreamExt as _;
@@ -19,7 +20,7 @@ use crate::reconciler::environment::instance::Instance;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY: Duration = Duration::from_secs(5);
-const UNREADABLE: &str = "SettingsSourceUnreadable";
+const UNREADABLE: &str = Code::SettingsSourceUnreadable.as_str();
 
 /// Merges the sources with the inline settings, and registers what came from Secrets for redaction.
 pub async fn resolve_settings(

@@ -14,6 +14,7 @@ use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::Package;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Time;
+use barbless_domain::reason::Code;
 use barbless_domain::requirement::AbsentModules;
 use barbless_domain::run;
 use tokio::sync::watch;
@@ -156,7 +157,7 @@ impl Instance {
     /// # Errors
     /// If the system gives no randomness.
     pub(crate) fn seed(&self) -> Result<Seed, Failure> {
-        self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Failure::new("NoRandomness", error.to_string()))
+        self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Code::NoRandomness.failure(error.to_string()))
     }
 
     /// The moment that hooks and templates see.

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use barbless_domain::effect::Cause;
+use barbless_domain::reason::Code;
 use tokio_util::sync::CancellationToken;
 
 /// Stops one effect, and says why.
@@ -30,11 +31,11 @@ impl Stop {
 
     /// Why what a hook asked for is no longer wanted.
     pub(crate) fn operations_why(&self) -> &'static str {
-        self.operations_cause.get().map_or("HostStopping", |cause| cause.as_str())
+        self.operations_cause.get().map_or(Code::HostStopping.as_str(), |cause| cause.as_str())
     }
 
     /// Why it was stopped, as users see it.
     pub(crate) fn why(&self) -> &'static str {
-        self.cause.get().map_or("HostStopping", |cause| cause.as_str())
+        self.cause.get().map_or(Code::HostStopping.as_str(), |cause| cause.as_str())
     }
 }

@@ -7,6 +7,7 @@ use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubj
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 
 use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
@@ -35,7 +36,8 @@ pub(crate) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[
     }
     let unknown = |why: &str| Failure {
         retry_after_ms: Some(RETRY_MS),
-        ..Failure::new("ApprovalsUnknown", format!("cannot list ApplicationApprovals: {why}"))
+        ..Code::ApprovalsUnknown
+            .failure(format!("cannot list ApplicationApprovals: {why}"))
             .hint("install their CRD, and allow the operator to list and watch them")
     };
     let source = instance.approval_source.as_ref().ok_or_else(|| unknown("only the operator reads them"))?;

@@ -10,6 +10,7 @@ use barbless_domain::grant::needs::{self, MissingPermission};
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Operation;
+use barbless_domain::reason::Code;
 use barbless_domain::release::{self, Plan, PlanInput};
 
 use crate::reconciler::environment::auto_grant::Purpose;
@@ -54,7 +55,7 @@ pub(crate) async fn check_bindings(env: &Environment, hooks: &[Hook], grant: &Gr
     for hook in hooks {
         for binding in hook.declaration.kubernetes() {
             let gvk = Gvk::parse(&binding.api_version, &binding.kind)
-                .map_err(|error| Failure::new("BadBinding", error.to_string()))?;
+                .map_err(|error| Code::BadBinding.failure(error.to_string()))?;
             let allows = |grant: &Grant, scope| grant::allows_binding(id, grant, binding, &gvk, scope).into_result();
             let scope = match env.cluster.resolve(&gvk).await {
                 Ok(resource) => resource.scope,

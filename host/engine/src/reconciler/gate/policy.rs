@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -135,7 +136,7 @@ pub(crate) async fn warn(gate: &Gate, warning: Option<Failure>) {
     match &gate.env.instance.grants {
         _ if !is_new => {}
         Grants::Configured(_) if gate.env.instance.uid.is_some() => {
-            gate.env.warn(Failure::new("PolicyNotEnforced", text)).await;
+            gate.env.warn(Code::PolicyNotEnforced.failure(text)).await;
         }
         _ => gate.env.caution(format!("the operator can deny this: {text}")),
     }

@@ -13,6 +13,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::hook::{Binding, KubernetesBinding, Projection};
 use barbless_domain::limits::JQ_FILTERS_PER_PACKAGE;
 use barbless_domain::package::Problem;
+use barbless_domain::reason::Code;
 use barbless_sandbox::{JqError, JqFilter, Sandbox};
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -53,7 +54,7 @@ impl Filters {
                 }
                 if filters.len() + problems.len() >= JQ_FILTERS_PER_PACKAGE {
                     let message = format!("more than {JQ_FILTERS_PER_PACKAGE} different jq programs");
-                    return Err(Failure::new("JqTooMany", message).hint("name fields, or export a filter"));
+                    return Err(Code::JqTooMany.failure(message).hint("name fields, or export a filter"));
                 }
                 match compiled(sandbox, turns, program).await {
                     Ok(filter) => {

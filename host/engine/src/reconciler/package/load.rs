@@ -7,6 +7,7 @@ use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::input::Intent;
 use barbless_domain::package::PackageType;
+use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::with_helm_values;
 use barbless_domain::release::{ReleaseStatus, rendering};
 use barbless_sandbox::World;
@@ -44,7 +45,8 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let (compiled, loan) = packages.env.services.library.open(&packages.env.services.sandbox, source).await?;
     let found = compiled.package.manifest.version.to_string();
     if found != version {
-        return Err(Failure::new("VersionMismatch", format!("package.yaml: version is {found}, not {version}"))
+        return Err(Code::VersionMismatch
+            .failure(format!("package.yaml: version is {found}, not {version}"))
             .hint("the version of package.yaml and spec.packageVersion must be the same")
             .into());
     }
@@ -73,7 +75,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         && !packages.env.id.is_module()
         && let unmet @ [_, ..] = unmet_by(&packages.env, &loaded).as_slice()
     {
-        let failure = Failure::new("RequirementsUnmet", format!("version {found}: {}", unmet.join("; ")));
+        let failure = Code::RequirementsUnmet.failure(format!("version {found}: {}", unmet.join("; ")));
         let hint = "the installed version stays until the requirements of the new one are met";
         return Err(Failure { retry_after_ms: Some(UNMET_RETRY_MS), ..failure.hint(hint) }.into());
     }
@@ -135,7 +137,7 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
         let decides = component.has(World::CheckEnabled);
         if decides {
             if !id.is_module() || id.is_global() {
-                let failure = Failure::new("WrongExport", "check-enabled is supported only for modules");
+                let failure = Code::WrongExport.failure("check-enabled is supported only for modules");
                 return Err(at(failure.hint("remove it: applications have requirements, and global hooks always run")));
             }
             enablers.push(Arc::clone(&linked));
@@ -197,7 +199,7 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
 pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure> {
     let mut data = packages.data();
     let Some(candidate) = data.candidate.take() else {
-        return Err(Failure::new("InternalError", "no package was loaded"));
+        return Err(Code::InternalError.failure("no package was loaded"));
     };
     // A deletion that goes on in another process has no step that checks settings, and its hooks need them all the
     // same. Settings that the schema refuses are as good as none.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use barbless_domain::event::Failure;
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 use barbless_sandbox::{JqError, Sandbox};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
@@ -22,7 +23,8 @@ pub async fn latest_settings(
     let turns = Arc::new(Semaphore::new(1));
     for step in package.conversions.steps_from(version)? {
         let failed = |why: &str| {
-            Failure::new("SettingsConversionFailed", format!("{}: {why}", step.place))
+            Code::SettingsConversionFailed
+                .failure(format!("{}: {why}", step.place))
                 .hint(format!("fix the conversion, or update the settings to version {latest}"))
         };
         let refused = |error: JqError| {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use barbless_domain::event::Failure;
 use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, Problem};
+use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::with_helm_values;
 use barbless_domain::run::ValuesChange;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
@@ -79,7 +80,8 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
                 }
             }
             Ok(Verdict::Reject { reason }) => {
-                return Err(Failure::new("SettingsRejected", format!("{}: {reason}", checker.path))
+                return Err(Code::SettingsRejected
+                    .failure(format!("{}: {reason}", checker.path))
                     .hint("fix spec.settings as described in the message"));
             }
             Err(error) => {
@@ -162,14 +164,12 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
 
 /// Only hooks of a deletion run before any settings were found valid.
 fn without_values(hook: &str) -> Failure {
-    Failure::new(
-        "ValuesUnavailable",
-        format!(
+    Code::ValuesUnavailable
+        .failure(format!(
             "hook '{hook}' sets values, and there are none: neither spec.settings nor the defaults satisfy the schema"
-        ),
-    )
-    .hint(
-        "change the hook to set no values, or skip the delete hooks with the annotation \
+        ))
+        .hint(
+            "change the hook to set no values, or skip the delete hooks with the annotation \
          packages.deckhouse.io/skip-delete-hooks",
-    )
+        )
 }

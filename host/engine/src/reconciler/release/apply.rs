@@ -6,6 +6,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::input::Intent;
 use barbless_domain::limits;
+use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseAction, ReleaseIdentity, conflict, history};
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -18,7 +19,7 @@ use crate::reconciler::health;
 pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
     let package = release.packages.current()?;
     let Some(planned) = release.cache().planned.clone() else {
-        return Err(Failure::new("InternalError", "nothing was rendered").into());
+        return Err(Code::InternalError.failure("nothing was rendered").into());
     };
     let (admitted, identity) = Box::pin(planned.admit(release, intent)).await?;
     let computed = release.packages.computed();

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::limits;
+use barbless_domain::reason::Code;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{PlanInput, ReleaseAction, conflict};
 use tokio::sync::watch;
@@ -26,7 +27,7 @@ pub(crate) async fn ensure(release: &Release) -> Result<(), Answer> {
     let files = Arc::clone(&package.package);
     let (mut definitions, warnings) = tokio::task::spawn_blocking(move || read_crds(&files))
         .await
-        .map_err(|error| Failure::new("InternalError", format!("reading crds/: {error}")))??;
+        .map_err(|error| Code::InternalError.failure(format!("reading crds/: {error}")))??;
     for warning in warnings {
         release.env.caution(warning);
     }

@@ -7,6 +7,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::input::Intent;
 use barbless_domain::queue::Time;
+use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::apply_pins;
 use barbless_domain::release::rendering::RenderContext;
 use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
@@ -215,7 +216,7 @@ impl ReleaseRenderer<'_> {
             (render_with_own_crds(&package.package, view, &lookup, &state), lookup.has_failed(), lookup.into_missing())
         });
         let (result, lookup_failed, missing) =
-            rendering.await.map_err(|error| Failure::new("InternalError", format!("rendering: {error}")))?;
+            rendering.await.map_err(|error| Code::InternalError.failure(format!("rendering: {error}")))?;
         let output = match result {
             Ok(output) => output,
             Err(failure) => {

@@ -7,6 +7,7 @@ use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::DataAtRisk;
 use barbless_domain::input::Intent;
+use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::{PlanInput, ReleaseAction, ReleaseStatus, conflict, data_loss, history};
 use barbless_domain::request::ROLLBACK_TO;
@@ -79,7 +80,7 @@ async fn prepare_rollback<'a>(
     revision: u32,
 ) -> Result<PreparedRollback<'a>, Answer> {
     let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
-        return Err(Failure::new("NoSuchRevision", format!("there is no revision {revision} any more")).into());
+        return Err(Code::NoSuchRevision.failure(format!("there is no revision {revision} any more")).into());
     };
     // A process that finds a request for a rollback when it starts has no package in force yet.
     let (grant, requested, patches) = match release.packages.current() {

@@ -7,6 +7,7 @@ use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::DataAtRisk;
 use barbless_domain::input::Intent;
 use barbless_domain::limits;
+use barbless_domain::reason::Code;
 use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
 use tokio_util::sync::CancellationToken;
 
@@ -39,7 +40,7 @@ pub(crate) async fn mark_unavailable_package(env: &Environment, intent: &Intent,
         return answer;
     }
     let message = format!("{}: {}", failure.reason, failure.message);
-    Answer::Failed(Failure { reason: "NamespaceTerminating".to_owned(), message, ..failure.clone() })
+    Answer::Failed(Failure { reason: Code::NamespaceTerminating.as_str().to_owned(), message, ..failure.clone() })
 }
 
 /// Deletes the objects outside the namespace, with the rights that the application still has.
@@ -72,7 +73,7 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
         }
         (None, Some(last)) => (last.package.0.clone(), last.defined()),
         (None, None) => {
-            let failure = Failure::new("NoRelease", "no release record can be read");
+            let failure = Code::NoRelease.failure("no release record can be read");
             warn(&release.env, "any objects outside of it are not deleted", &failure).await;
             return Ok(());
         }
@@ -99,5 +100,5 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
 
 async fn warn(env: &Environment, consequence: &str, failure: &Failure) {
     let message = format!("the namespace is terminating and {consequence}: {}", failure.message);
-    env.warn(Failure::new("NamespaceTerminating", message)).await;
+    env.warn(Code::NamespaceTerminating.failure(message)).await;
 }

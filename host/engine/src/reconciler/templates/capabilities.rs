@@ -5,6 +5,7 @@ use std::sync::Arc;
 use barbless_cluster::{Capabilities, Cluster};
 use barbless_domain::event::Failure;
 use barbless_domain::package::Package;
+use barbless_domain::reason::Code;
 
 use crate::reconciler::environment::cluster_failure;
 
@@ -16,7 +17,7 @@ pub(crate) async fn discover(cluster: &Cluster, package: &Package) -> Result<Arc
         let prefix = format!("\"{version}/");
         let mut templates = package.source.iter().filter(|(path, _)| path.contains("templates/"));
         if let Some((path, _)) = templates.find(|(_, text)| String::from_utf8_lossy(text).contains(&prefix)) {
-            return Err(Failure::new("DiscoveryFailed", format!("{path}: {}", unavailable(version))));
+            return Err(Code::DiscoveryFailed.failure(format!("{path}: {}", unavailable(version))));
         }
     }
     Ok(capabilities)

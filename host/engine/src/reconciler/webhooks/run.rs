@@ -7,6 +7,7 @@ use std::time::Duration;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Trigger};
 use barbless_domain::limits::{GuestLimits, WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
+use barbless_domain::reason::Code;
 use barbless_domain::run::{InputOutline, LogLevel, LogLine, SnapshotState};
 use barbless_domain::webhook::{Reply, Review, WebhookKind};
 use tokio::sync::OnceCell;
@@ -37,14 +38,14 @@ pub(crate) struct Call<'a> {
 impl Call<'_> {
     pub(crate) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
         timeout_at(self.deadline + GRACE, self.recorded(hook, review)).await.unwrap_or_else(|_| {
-            Err(Failure::new("HookTimedOut", format!("hook '{hook}': did not finish in time")).hint("try again"))
+            Err(Code::HookTimedOut.failure(format!("hook '{hook}': did not finish in time")).hint("try again"))
         })
     }
 
     async fn recorded(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
         let Self { webhooks, package, deadline } = *self;
         let Some((declaration, component)) = package.declaration(hook).zip(package.components.get(hook)) else {
-            return Err(Failure::new("InternalError", format!("no component has a hook '{hook}'")));
+            return Err(Code::InternalError.failure(format!("no component has a hook '{hook}'")));
         };
         let kind = review.kind;
         let (mut input, outline) = hooks::input(&webhooks.runner, package, hook, Trigger::Review(review), 1);

@@ -7,6 +7,7 @@ use axum::body::Bytes;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::limits::{CONVERSION_TIMEOUT, WEBHOOK_REQUEST_NODES, WEBHOOK_REQUESTS, WEBHOOK_RUNS};
+use barbless_domain::reason::Code;
 use barbless_domain::webhook::conversion::Chain;
 use barbless_domain::webhook::registration::Route;
 use barbless_domain::webhook::response::Response;
@@ -38,7 +39,7 @@ impl ConcurrencyLimiter {
     /// Waits for a turn, and only then parses the request.
     async fn enter(&self, body: Bytes, deadline: Instant) -> Result<(Value, OwnedSemaphorePermit), Failure> {
         let overloaded =
-            || Failure::new("WebhookOverloaded", "too many requests wait for its webhooks").hint("try again");
+            || Code::WebhookOverloaded.failure("too many requests wait for its webhooks").hint("try again");
         let waiting = self.waiting.try_acquire().map_err(|_| overloaded())?;
         let Ok(Ok(turn)) = timeout_at(deadline, Arc::clone(&self.working).acquire_owned()).await else {
             return Err(overloaded());
@@ -49,11 +50,11 @@ impl ConcurrencyLimiter {
 }
 
 fn parse(body: &[u8]) -> Result<Value, Failure> {
-    let malformed = |error: serde_json::Error| Failure::new("BadReview", error.to_string());
+    let malformed = |error: serde_json::Error| Code::BadReview.failure(error.to_string());
     let Nodes(nodes) = serde_json::from_slice(body).map_err(malformed)?;
     if nodes > WEBHOOK_REQUEST_NODES {
         let message = format!("the request has more than {WEBHOOK_REQUEST_NODES} JSON values");
-        return Err(Failure::new("ReviewTooLarge", message).hint("send smaller objects, or list in pages"));
+        return Err(Code::ReviewTooLarge.failure(message).hint("send smaller objects, or list in pages"));
     }
     let mut review: Value = serde_json::from_slice(body).map_err(malformed)?;
     Ok(review.get_mut("request").map(Value::take).unwrap_or_default())
@@ -99,9 +100,7 @@ impl Call<'_> {
             return Ok(Response::Skipped);
         }
         if self.webhooks.runner.packages.data().valid_values().is_none() {
-            return Err(
-                Failure::new("SettingsInvalid", "the module has no valid settings").hint("see its ModuleConfig")
-            );
+            return Err(Code::SettingsInvalid.failure("the module has no valid settings").hint("see its ModuleConfig"));
         }
         let review = Arc::new(Review { kind, binding: binding.name.clone(), request });
         let reply = Box::pin(self.run(&hook.name, Arc::clone(&review))).await?;
@@ -113,7 +112,7 @@ impl Call<'_> {
         let mut chain = Chain::new(self.package.hooks.iter().map(|hook| &hook.declaration), crd_name, request)?;
         while let Some((hook, review)) = chain.ask() {
             let Reply::Converted(objects) = Box::pin(self.run(hook, Arc::new(review))).await? else {
-                return Err(Failure::new("InternalError", "the sandbox accepted a response of the wrong type"));
+                return Err(Code::InternalError.failure("the sandbox accepted a response of the wrong type"));
             };
             chain.answered(objects)?;
         }

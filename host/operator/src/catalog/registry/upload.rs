@@ -1,6 +1,7 @@
 //! Uploads an image. Each blob goes in one request, since some registries refuse chunks.
 
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 use reqwest::{Method, Response, Url, header};
 
 use super::{Registry, Request, SILENCE, odd, shown, text};
@@ -53,7 +54,7 @@ async fn refusal(method: &Method, mut answer: Response) -> Failure {
     let body = answer.chunk().await.ok().flatten().unwrap_or_default();
     let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
     let said = body["errors"][0]["message"].as_str().map(|it| format!(": {it:.300}")).unwrap_or_default();
-    Failure::new("PushFailed", format!("{method} {place}: {status}{said}")).hint(match status.as_u16() {
+    Code::PushFailed.failure(format!("{method} {place}: {status}{said}")).hint(match status.as_u16() {
         401 | 403 => "check that the credentials may push to this path and below it",
         400 | 404 => {
             "check the path: some registries need an existing repository, or two segments as in HOST/PROJECT/PATH"

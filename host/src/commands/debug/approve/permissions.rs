@@ -4,6 +4,7 @@ use barbless_cluster::crd::PendingApproval;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
 use barbless_engine::documents::{PermissionReview, ReviewedPlan, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Report, printable};
@@ -38,12 +39,13 @@ pub(super) async fn review(
     let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
     let changes = request
         .changes(&approvals)
-        .ok_or_else(|| Report::new("NothingToApprove", "the request is already approved"))?;
+        .ok_or_else(|| Report::new(Code::NothingToApprove.as_str(), "the request is already approved"))?;
     let query = Query { scope: Scope::One(application.clone()), view: View::Approval, options: Options::default() };
     let plan = match session.items::<ReviewedPlan>(&query).await.map(|mut it| it.pop()) {
         Ok(Some(plan)) if plan.id.as_ref() == Some(&id) => plan,
         Ok(_) => {
-            return Err(Report::new("RequestChanged", "the request has just changed").hint("run the command again"));
+            return Err(Report::new(Code::RequestChanged.as_str(), "the request has just changed")
+                .hint("run the command again"));
         }
         Err(report) => ReviewedPlan { unavailable: Some(report.message), hint: report.hint, ..ReviewedPlan::default() },
     };
