@@ -82,3 +82,31 @@ async fn edits_are_undone_without_a_revision_unless_ignored_or_in_maintenance() 
     stage.change("web", json!({"maintenance": null})).await;
     stage.shows("web", "word", json!("hello")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_correction_keeps_only_replicas_that_were_set_through_the_scale_subresource() {
+    let stage = Stage::new().await;
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/web.yaml", &deployment("server").0.to_string()));
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.ready("web").await;
+    let patch = async |path: &str, spec: Value| {
+        stage.send("PATCH", "apis/apps/v1", path, &json!({"spec": spec})).await.unwrap();
+    };
+    let corrected = async |pointer: &str, value: Value| {
+        eventually(&format!("{pointer} to be {value}"), async || {
+            let spec = stage.object("apps/v1", "Deployment", "server").await["spec"].take();
+            if spec.pointer(pointer) == Some(&value) { Ok(spec) } else { Err(spec.to_string()) }
+        })
+        .await
+    };
+
+    patch("deployments/server/scale?fieldManager=autoscaler", json!({"replicas": 3})).await;
+    let template = json!({"spec": {"containers": [{"name": "main", "image": "other"}]}});
+    patch("deployments/server?fieldManager=editor", json!({"template": template})).await;
+    assert_eq!(corrected("/template/spec/containers/0/image", json!("i")).await["replicas"], 3);
+
+    patch("deployments/server?fieldManager=editor", json!({"replicas": 2})).await;
+    corrected("/replicas", json!(1)).await;
+}

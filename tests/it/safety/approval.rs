@@ -2,6 +2,7 @@
 
 use barbless_cluster::crd;
 use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION, requested_id};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::{Value, json};
@@ -9,6 +10,7 @@ use serde_json::{Value, json};
 use crate::cli::text;
 use crate::modules::{Site, converged, module};
 use crate::operator::{NEEDS_DB, Stage, condition, eventually, plain, witnessed};
+use crate::release::chart::definition;
 
 const WAITING: &str = "True/ApprovalRequired";
 /// No retry comes by itself within a test.
@@ -183,6 +185,63 @@ async fn the_pvcs_in_a_namespace_are_named_with_it() {
     let message = stage.stalled("web", APPROVAL_REQUIRED).await;
     assert!(message.ends_with(&format!("delete Namespace {extra}, PersistentVolumeClaim {extra}/data")), "{message}");
     assert_nothing_deleted(&stage);
+}
+
+/// The CRD of the kind `Widget`, with these fields in `spec`.
+fn widget_crd(group: &str, fields: &Value) -> Value {
+    let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": fields}}});
+    definition("Widget", "Namespaced")
+        .set("/metadata/name", json!(format!("widgets.{group}")))
+        .set("/spec/group", json!(group))
+        .set("/spec/versions/0/schema/openAPIV3Schema", schema)
+        .0
+}
+
+fn with_crd(name: &str, crd: &Value) -> PackageSource {
+    let permission =
+        "{apiGroups: [apiextensions.k8s.io], kinds: [CustomResourceDefinition], verbs: [apply], cluster: true}";
+    plain(name, "1.0.0", &format!("permissions: [{permission}]")).with("crds/widgets.yaml", &crd.to_string())
+}
+
+#[tokio::test]
+async fn dropping_fields_from_the_crd_of_another_application_waits_for_approval() {
+    let stage = Stage::new().await;
+    stage.api.alone().await;
+    let group = format!("{}.example.com", stage.api.namespace());
+    let narrow = json!({"size": {"type": "integer"}});
+    let wide = json!({"size": {"type": "integer"}, "color": {"type": "string"}});
+    stage.publish(&with_crd("creator", &widget_crd(&group, &wide)));
+    stage.publish(&with_crd("web", &widget_crd(&group, &narrow)));
+    let target = ObjectRef::of(&widget_crd(&group, &wide)).unwrap();
+    let fields = async || {
+        let crd = stage.cluster.get(&target).await.unwrap().unwrap();
+        crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"].clone()
+    };
+    let _operator = stage.operator(&[]).await;
+    stage.install("creator", "creator", json!({})).await;
+    stage.ready("creator").await;
+    let api = format!("apis/{group}/v1");
+    let widget = json!({
+        "apiVersion": format!("{group}/v1"), "kind": "Widget", "metadata": {"name": "w"},
+        "spec": {"size": 1, "color": "red"},
+    });
+    eventually("the Widget", async || stage.send("POST", &api, "widgets", &widget).await.map_err(|it| it.to_string()))
+        .await;
+
+    stage.install("web", "web", json!({})).await;
+    let message = stage.stalled("web", APPROVAL_REQUIRED).await;
+    assert!(message.contains("would drop v1: .spec.color from the schema"), "{message}");
+    assert!(message.contains(&format!("widgets.{group}")), "{message}");
+    assert_eq!(fields().await, wide);
+    assert_eq!(stage.config_map("web-config").await, Value::Null);
+    // A write prunes the fields that the schema lacks.
+    let written = stage.send("PATCH", &api, "widgets/w", &json!({"spec": {"size": 2}})).await.unwrap();
+    assert_eq!(written["spec"], json!({"size": 2, "color": "red"}));
+
+    let id = requested_id(&message).unwrap();
+    stage.cluster.annotate_application(&stage.id("web"), APPROVE_DELETION, Some(id)).await.unwrap();
+    stage.ready("web").await;
+    assert_eq!(fields().await, narrow);
 }
 
 #[tokio::test]

@@ -1,5 +1,8 @@
 //! Signatures made by real cosign. cosign 3 writes the format of cosign 2 with `--new-bundle-format=false`.
 
+use barbless_domain::request::ROLLBACK_TO;
+
+use super::updates::runs;
 use super::*;
 
 const FORMATS: [&str; 2] = ["--new-bundle-format=false", "--new-bundle-format=true"];
@@ -110,5 +113,57 @@ async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_
     stage.delete("a").await;
     operator.stop().await;
     stage.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+    until(&stage, Kind::Repository, name, Value::is_null).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_to_a_version_that_only_a_removed_key_signed_is_refused() {
+    let Some(registry) = Registry::start().await else { return };
+    let (Some(old), Some(new)) = (registry.generate_key("old").await, registry.generate_key("new").await) else {
+        return;
+    };
+    let stage = Stage::new().await;
+    let (name, all) = (&format!("k-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let (id, path) = (stage.id("a"), format!("{all}/{name}"));
+    for (version, key) in [("1.0.0", "old"), ("2.0.0", "new")] {
+        registry.push(&plain(name, version, ""), "").await;
+        registry.sign(key, FORMATS[1], &format!("ROOT/{name}:v{version}")).await;
+    }
+    let _scanner = scanner(&stage).await;
+    let spec = json!({"registry": registry.spec(), "verify": {"publicKeys": [old, new]}});
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
+    stage.request("POST", &all, &repository).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
+    stage.cluster.put_application(&id, &serde_json::from_value(spec).unwrap()).await.unwrap();
+    runs(&stage, "1.0.0").await;
+    let revision = async || stage.cluster.latest_release(&id).await.unwrap().unwrap().revision;
+    let first = revision().await.to_string();
+    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    runs(&stage, "2.0.0").await;
+    let before = (revision().await, stage.config_map("a-config").await);
+    let assert_refused = async || {
+        stage.until("a", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "SignatureInvalid").await;
+        stage.cluster.annotate_application(&id, ROLLBACK_TO, None).await.unwrap();
+        stage.until("a", "without a request", |it| it["status"]["blockedBy"]["rollback"].is_null()).await;
+        stage.ready("a").await;
+        assert_eq!((revision().await, stage.config_map("a-config").await), before);
+    };
+
+    stage.request("PATCH", &path, &json!({"spec": {"verify": {"publicKeys": [new]}}})).await.unwrap();
+    let revoked = format!("{name}-{name}-v1.0.0");
+    until(&stage, Kind::Version, &revoked, |it| condition(it, "Verified") == "False/SignatureInvalid").await;
+    stage.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
+    assert_refused().await;
+
+    // A new process finds the request before it has loaded a package.
+    operator.stop().await;
+    stage.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    assert_refused().await;
+
+    stage.delete("a").await;
+    operator.stop().await;
+    stage.request("DELETE", &path, &json!({})).await.unwrap();
     until(&stage, Kind::Repository, name, Value::is_null).await;
 }

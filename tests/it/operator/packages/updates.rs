@@ -1,14 +1,16 @@
 //! `spec.update` and `spec.autoRollback`.
 
+use barbless_domain::release::ReleaseStatus;
+
 use super::*;
-use crate::release::chart::deployment;
+use crate::release::chart::{config_map, deployment, job, object};
 
 async fn says(stage: &Stage, reason: &str, text: &str) -> Value {
     let holds = |it: &Value| it["reason"] == reason && it["message"].as_str().is_some_and(|it| it.contains(text));
     stage.until("a", &format!("{reason}: {text}"), |it| holds(&it["status"]["update"])).await
 }
 
-async fn runs(stage: &Stage, version: &str) -> Value {
+pub(super) async fn runs(stage: &Stage, version: &str) -> Value {
     stage.shows("a", "version", json!(version)).await;
     stage
         .until("a", version, |it| {
@@ -88,7 +90,7 @@ async fn an_update_that_asks_for_more_waits_for_approval() {
 async fn a_failed_update_is_rolled_back_and_skipped() {
     let stage = Stage::new().await;
     let name = &format!("b-{}", stage.api.namespace());
-    let failing = crate::release::chart::job("check").hook("post-upgrade").run("fail").0.to_string();
+    let failing = job("check").hook("post-upgrade").run("fail").0.to_string();
     stage.publish(&plain(name, "1.0.0", ""));
     let _scanner = scanner(&stage).await;
     stage.install("a", name, json!({})).await;
@@ -113,6 +115,39 @@ async fn a_failed_update_is_rolled_back_and_skipped() {
     assert!(history.iter().all(|it| it.revision <= known || it.package.1 != "1.0.1"));
     stage.delete("a").await;
     operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_automatic_rollback_keeps_a_pvc_that_only_the_failed_version_has() {
+    let stage = Stage::new().await;
+    let claim = object("v1", "PersistentVolumeClaim", "data")
+        .note("werf.io/track-termination-mode", "NonBlocking")
+        .set("/spec", json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}));
+    let failing = plain("shop", "2.0.0", "")
+        .with("templates/claim.yaml", &claim.0.to_string())
+        .with("templates/extra.yaml", &config_map("extra").0.to_string())
+        .with("templates/check.yaml", &job("check").hook("post-upgrade").run("fail").0.to_string());
+    stage.publish(&plain("shop", "1.0.0", ""));
+    stage.publish(&failing);
+    stage.install("a", "shop", json!({})).await;
+    stage.change("a", json!({"autoRollback": {"enabled": true}})).await;
+    let _operator = stage.operator(&[]).await;
+    runs(&stage, "1.0.0").await;
+    stage.change("a", json!({"packageVersion": "2.0.0"})).await;
+    let metadata = async || stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"].take();
+    let uid = eventually("the PVC", async || metadata().await.get("uid").cloned().ok_or_else(String::new)).await;
+
+    stage.until("a", "rolled back", |it| condition(it, "RequestsAccepted") == "False/UpgradeRolledBack").await;
+    eventually("the end of the rollback", async || {
+        let last = stage.cluster.latest_release(&stage.id("a")).await.unwrap().unwrap();
+        let is_done = last.status == ReleaseStatus::Deployed && last.package.1 == "1.0.0";
+        if is_done { Ok(()) } else { Err(format!("{} is {:?}", last.package.1, last.status)) }
+    })
+    .await;
+    assert_eq!(stage.config_map("a-config").await["data"]["version"], "1.0.0");
+    assert_eq!(stage.config_map("extra").await, Value::Null, "other objects of the failed version are deleted");
+    let kept = metadata().await;
+    assert_eq!([&kept["uid"], &kept["deletionTimestamp"]], [&uid, &Value::Null]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
