@@ -172,21 +172,28 @@ async fn drift_correction_does_not_undo_a_rotation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_of_helm_without_a_record_block_an_adoption() {
+    use barbless_domain::request;
+    const PASSWORD_OF_HELM: &str = "SGVsbUdlbmVyYXRlZDEyMw==";
     let stage = Stage::new().await;
     stage.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
     let marks = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": stage.api.namespace()});
     let metadata = json!({"name": "db", "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": marks});
-    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"password": "b2xk"}});
+    let secret =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"password": PASSWORD_OF_HELM}});
     stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
     stage.install("web", "shop", json!({})).await;
-    stage
-        .cluster
-        .annotate_application(&stage.id("web"), barbless_domain::request::TAKE_OVER, Some("true"))
-        .await
-        .unwrap();
+    stage.cluster.annotate_application(&stage.id("web"), request::TAKE_OVER, Some("true")).await.unwrap();
     let _operator = stage.operator(&[]).await;
     stage.fails_with("web", "AdoptionBlocked").await;
-    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], "b2xk");
+    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], PASSWORD_OF_HELM);
+
+    for annotation in [request::KEEP_SECRETS, request::TAKE_OVER_ALLOW_CHANGES] {
+        stage.cluster.annotate_application(&stage.id("web"), annotation, Some("true")).await.unwrap();
+    }
+    stage.ready("web").await;
+    let adopted = stage.object("v1", "Secret", "db").await;
+    assert_eq!(adopted["metadata"]["labels"][barbless_domain::grant::INSTANCE_LABEL], "web");
+    assert_eq!(adopted["data"]["password"], PASSWORD_OF_HELM);
 }
 
 /// It deletes a CRD, so it has a control plane of its own.

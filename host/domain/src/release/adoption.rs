@@ -3,7 +3,7 @@
 use crate::event::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
-use crate::request::TAKE_OVER_ALLOW_CHANGES;
+use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES};
 
 mod changes;
 mod pins;
@@ -30,7 +30,7 @@ pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(
          passwords of that release are unknown"
     );
     Err(Code::AdoptionBlocked.failure(message).hint(format!(
-        "copy the release's Secrets sh.helm.release.v1.* into this namespace; or put its values and passwords into \
-         spec.settings, and set the annotation {TAKE_OVER_ALLOW_CHANGES}: \"true\""
+        "copy the release's Secrets sh.helm.release.v1.* into this namespace; or put its values into spec.settings, \
+         and set the annotations {KEEP_SECRETS} and {TAKE_OVER_ALLOW_CHANGES} to \"true\""
     )))
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use barbless_cluster::{Record, SuspendedRelease};
+use barbless_cluster::{Record, SuspendedRelease, helm_marks};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ObjectRef;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::input::Intent;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
 use barbless_domain::request::ROTATE_SECRETS;
@@ -147,13 +147,23 @@ fn name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
+/// Whether a live Secret is the application's, or one of Helm's that the user asked to take over with its values.
+fn has_values_of(secret: &Value, id: &ApplicationId, intent: &Intent) -> bool {
+    let instance = &secret["metadata"]["labels"][INSTANCE_LABEL];
+    if !instance.is_null() {
+        return *instance == *id.label();
+    }
+    let is_asked = intent.desired.take_over && intent.options.adoption_allows_changes && intent.options.keeps_secrets;
+    is_asked && helm_marks(secret).is_some_and(|marks| marks.are_of(id))
+}
+
 /// The `SECRET/KEY` entries that would be overwritten, and their live Secrets.
 async fn lost_values(
     renderer: &ReleaseRenderer<'_>,
     state: &ReleaseState,
     manifests: &Manifests,
 ) -> Result<(Vec<String>, Vec<Value>), Failure> {
-    let ReleaseRenderer { release, package, history, identity, .. } = *renderer;
+    let ReleaseRenderer { release, intent, package, history, identity, .. } = *renderer;
     let id = &release.env.id;
     let mut suspects = manifests.new_secret_keys.clone();
     if !suspects.is_empty() && identity.generated_values.is_some() {
@@ -179,7 +189,7 @@ async fn lost_values(
             continue;
         }
         let live = release.env.cluster.get(&target).await.map_err(cluster_failure)?;
-        let Some(live) = live.filter(|it| it["metadata"]["labels"][INSTANCE_LABEL] == *id.label()) else { continue };
+        let Some(live) = live.filter(|it| has_values_of(it, id, intent)) else { continue };
         let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
         lost.extend(keys.map(|key| format!("{}/{key}", target.name)));
         secrets.push(live);
