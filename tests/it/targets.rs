@@ -1,6 +1,8 @@
 //! Runs the integration tests in three passes, each in a process of its own: all of them on development clusters, then the
 //! scenarios (tests that start a [`Target`](crate::target::Target)) on a real control plane, and again under faults.
 //!
+//! The tests of `languages` run before these, one on each core.
+//!
 //! [`SCENARIOS`], [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] select the tests of the last two. No test is retried.
 
 #![expect(clippy::print_stdout, reason = "the passes report their progress")]
@@ -112,8 +114,15 @@ fn all_passes() {
     // Compiled once into the shared cache, instead of by every test that finds it missing.
     tokio::runtime::Runtime::new().unwrap().block_on(async { crate::world::sandbox().jq(".").await.unwrap() });
 
-    let devcluster = Pass::run("devcluster", &tests, 4, &[(TARGET, "devcluster")]);
-    let mut problems = devcluster.problems();
+    // The compiler has a low priority and a wall-clock limit, so beside the other tests a large component would time out.
+    let (compiling, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|name| name.starts_with("languages::"));
+    let languages = (!compiling.is_empty()).then(|| Pass::run("languages", &compiling, 1, &[(TARGET, "devcluster")]));
+    let mut problems = languages.as_ref().map(Pass::problems).unwrap_or_default();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+
+    let mut devcluster = Pass::run("devcluster", &tests, 4, &[(TARGET, "devcluster")]);
+    devcluster.log.extend(languages.as_ref().map(|pass| pass.log.as_str()));
+    problems.extend(devcluster.problems());
     let scenarios: BTreeSet<&str> = devcluster.logged(BEGAN).collect();
     problems.extend(unselected(&scenarios, SCENARIOS));
     if only.is_none() {
@@ -145,7 +154,8 @@ fn all_passes() {
     problems.extend(faults.repeated_writes());
     problems.extend(deleted_only_under_faults(&faults, &devcluster));
 
-    println!("targets: {}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary());
+    let languages = languages.map_or_else(String::new, |pass| format!(", {}", pass.summary()));
+    println!("targets: {}{languages}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary());
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
