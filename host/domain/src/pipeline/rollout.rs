@@ -118,7 +118,7 @@ impl App {
     /// Starts and ends the deadlines of workloads that lack ready Pods.
     pub(super) fn follow_availability(&mut self, now: Time) {
         let availability = self.facts.availability_at(now);
-        // Every write to the facts makes the status anew.
+        // Any write to the facts recomputes the status.
         if availability != self.facts.availability {
             self.facts.availability = availability;
         }
