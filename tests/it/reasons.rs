@@ -70,9 +70,11 @@ fn produced(line: &str) -> Vec<&str> {
     };
     let typed = line.match_indices("Code::").filter_map(|(at, prefix)| {
         let (before, rest) = (&line[..at], &line[at + prefix.len()..]);
-        let (name, after) = rest.split_at(rest.find(|it: char| !it.is_ascii_alphanumeric())?);
+        let (name, after) = rest.split_at(rest.find(|it: char| !it.is_ascii_alphanumeric()).unwrap_or(rest.len()));
         let is_code = !before.ends_with(|it: char| it.is_ascii_alphanumeric()) && is_pascal_case(name);
-        (is_code && after.starts_with('.')).then_some(name)
+        // A long call continues on the next line.
+        let is_called = after.starts_with('.') || (after.is_empty() && before.trim() != "|");
+        (is_code && is_called).then_some(name)
     });
     pieces.windows(3).filter(|it| is_produced(it[0], it[2])).map(|it| it[1]).chain(typed).collect()
 }
