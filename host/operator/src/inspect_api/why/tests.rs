@@ -1,3 +1,4 @@
+use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_engine::documents::convert;
 use serde_json::{Value, json};
 
