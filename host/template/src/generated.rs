@@ -85,7 +85,13 @@ pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState
         |entry: &Entry| !state.frozen && entry.field_names().any(|field| cluster.missed(field) && deployed.has(field));
     let stored = state.values.entries.iter().filter(|entry| !is_deleted(entry)).cloned().collect();
     let (mut assigned, mut unused) = matching::assign(&locations.calls, stored);
-    unused.retain_mut(|entry| entry.follow_edit(|field| cluster.found(field)));
+    let mut edited = Vec::new();
+    unused.retain_mut(|entry| {
+        let before = entry.clone();
+        let is_kept = entry.follow_edit(|field| cluster.found(field));
+        edited.extend((!is_kept || *entry != before).then_some(before));
+        is_kept
+    });
     let missing: Vec<_> =
         locations.calls.iter().filter(|call| !assigned.contains_key(&call.path) && !is_deleted(call)).collect();
     assigned.extend(import::values(&renderer, &cluster, state, &locations, &missing)?);
@@ -110,7 +116,7 @@ pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState
     let rotated = locations.calls.iter().filter(|call| is_deleted(call) && !assigned.contains_key(&call.path));
     let mut values = GeneratedValues::new(locations.salt, entries, unused);
     values.rotations.clone_from(&state.values.rotations);
-    values.count_rotations(rotated);
+    values.count_rotations(rotated.chain(&edited));
     Ok(ReleaseRender { lookup_mask: lookup.mask_for(&rendered), rendered, values, new_secret_keys })
 }
 

@@ -149,6 +149,59 @@ async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest
     operator.stop().await;
 }
 
+async fn edit_kept_value(stage: &Stage) -> &'static str {
+    const EDITED: &str = "Y2hvc2VuLWJ5LWFkbWlu";
+    let mut secret = stage.object("v1", "Secret", "kept").await;
+    secret["data"]["a"] = EDITED.into();
+    stage.send("PUT", "api/v1", "secrets/kept", &secret).await.unwrap();
+    EDITED
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_does_not_undo_an_edit_that_lookup_keeps() {
+    let (stage, operator) = install(&without_hooks()).await;
+    set_word(&stage, "one").await;
+    let unedited = stage.cluster.latest_release(&stage.id("app")).await.unwrap().unwrap().revision;
+    let edited = edit_kept_value(&stage).await;
+    set_word(&stage, "two").await;
+
+    stage.cluster.annotate_application(&stage.id("app"), ROLLBACK_TO, Some(&unedited.to_string())).await.unwrap();
+    let is_refused = |it: &Value| condition(it, "RequestsAccepted") == "False/RollbackUndoesRotation";
+    let status = stage.until("app", "refusing", is_refused).await["status"].to_string();
+    assert!(status.contains("rotated since: kept/a"), "{status}");
+    assert_eq!(secrets(&stage).await["kept"]["a"], edited);
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_automatic_rollback_keeps_what_the_failed_version_rotated() {
+    let (stage, operator) = install(&without_hooks()).await;
+    let check = crate::release::chart::job("check").hook("post-upgrade").run("fail").0.to_string();
+    let failing = plain("shop", "2.0.0", MANIFEST).with("templates/secret.yaml", SECRETS);
+    stage.publish(&failing.with("templates/check.yaml", &check));
+    set_word(&stage, "one").await;
+    let first = secrets(&stage).await;
+    operator.stop().await;
+
+    let edited = edit_kept_value(&stage).await;
+    stage.cluster.annotate_application(&stage.id("app"), ROTATE_SECRETS, Some("plain/a@1")).await.unwrap();
+    stage.change("app", json!({"packageVersion": "2.0.0", "autoRollback": {"enabled": true}})).await;
+    let operator = stage.operator(&[]).await;
+    stage.until("app", "rolled back", |it| condition(it, "RequestsAccepted") == "False/UpgradeRolledBack").await;
+    eventually("the end of the rollback", async || {
+        let last = stage.cluster.latest_release(&stage.id("app")).await.unwrap().unwrap();
+        let is_done = last.status == barbless_domain::release::ReleaseStatus::Deployed && last.package.1 == "1.0.0";
+        if is_done { Ok(()) } else { Err(format!("{} is {:?}", last.package.1, last.status)) }
+    })
+    .await;
+    stage.ready("app").await;
+    let after = secrets(&stage).await;
+    assert_eq!(after["kept"]["a"], edited);
+    assert_ne!(after["plain"]["a"], first["plain"]["a"]);
+    assert_eq!(after["plain"]["crt"], first["plain"]["crt"]);
+    operator.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn values_survive_both_rollbacks_pruning_and_a_suspension() {
     let (stage, operator) = install(&with_hooks()).await;

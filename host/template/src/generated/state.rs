@@ -120,7 +120,7 @@ impl GeneratedValues {
         }
     }
 
-    /// The `SECRET/KEY` entries that were rotated after an earlier state, by [`Self::rotate`] or by deleting the Secret.
+    /// The `SECRET/KEY` entries that were rotated after an earlier state, by [`Self::rotate`] or by deleting or editing the Secret.
     pub fn rotated_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a str> {
         self.rotations.iter().filter(|(key, count)| earlier.rotations.get(*key) < Some(count)).map(|(key, _)| &**key)
     }

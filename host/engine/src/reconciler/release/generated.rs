@@ -75,11 +75,11 @@ pub(super) async fn load(
 /// The `SECRET/KEY` entries of a revision whose values were rotated since.
 pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
     let Some(target) = history.iter().find(|it| it.revision == revision) else { return Vec::new() };
-    let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
     let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
         identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
     };
-    let (current, earlier) = (values(deployed.and_then(Record::identity)), values(target.identity()));
+    // A failed revision counts: it may have written the Secret, and the next render starts from its values.
+    let (current, earlier) = (values(Record::identity_of(history)), values(target.identity()));
     let secrets = target.objects.iter().filter(|it| it.target.gvk.is_core("Secret"));
     let restored: BTreeSet<String> = secrets
         .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))
