@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 
 use barbless_domain::event::Desired;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention};
+use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention, UnclaimedRelease};
 use barbless_domain::operation::Propagation;
+use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::release::{RemovalInput, plan_removal};
 use barbless_domain::request::Requests;
+use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::application::{MANAGER, reference};
@@ -99,7 +101,7 @@ impl Cluster {
             Ok(true) => Ok(Some(Retention::Cascade)),
             _ if self.is_definition_terminating().await? => Ok(Some(Retention::DefinitionDeleted)),
             Err(error) if !is_refusal(&error) || Box::pin(self.needs_explicit_policy(seen)).await? => Err(error),
-            _ => Ok(None),
+            _ => Box::pin(self.retention_of_earlier_release(seen)).await,
         }
     }
 
@@ -152,6 +154,29 @@ impl Cluster {
         });
         let resource = host.resolve(&target.gvk).await?;
         host.apply_in(&Target { resource: &resource, object: &target }, None, MANAGER, true, &marker).await.map(drop)
+    }
+
+    async fn retention_of_earlier_release(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
+        let SeenApplication { id, application, desired, .. } = seen;
+        let is_uninstalling = desired.deletion_step.is_some_and(|step| step != DeletionStep::Finalize);
+        if desired.recorded.has_begun() || is_uninstalling || self.is_namespace_terminating(id).await.unwrap_or(false) {
+            return Ok(None);
+        }
+        let history = self.release_history(id).await?;
+        let (Some(first), Some(last)) = (history.first(), history.last()) else { return Ok(None) };
+        let name = format!("sh.helm.release.v1.{}.v{}", id.name(), first.revision);
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
+        let secret =
+            self.get(&ObjectRef { gvk, namespace: id.namespace().to_owned(), name }).await?.unwrap_or_default();
+        // Both times are the API server's.
+        let written = metadata(&secret, "creationTimestamp").and_then(|it| it.parse::<Timestamp>().ok());
+        let created = application.metadata.creation_timestamp.as_ref().map(|it| it.0);
+        let release = UnclaimedRelease {
+            is_older: written.zip(created).is_some_and(|(written, created)| written < created),
+            is_of_another_package: last.package.0 != application.spec.package_name,
+            is_deletion_requested: application.spec.deletion_policy == Some(DeletionPolicy::Delete),
+        };
+        Ok(release.retention())
     }
 
     /// Whether a deletion that may have been requested with `--cascade=orphan` would destroy data that nobody gave up.

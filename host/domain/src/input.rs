@@ -74,6 +74,27 @@ pub enum Retention {
     Cascade,
     /// Kubernetes deletes the object because its CRD was deleted.
     DefinitionDeleted,
+    /// The release is that of an earlier Application, and this one never resumed it.
+    NotResumed,
+}
+
+/// What is known about the release of a deleted Application that has applied no version.
+#[derive(Debug, Clone, Copy)]
+pub struct UnclaimedRelease {
+    /// Whether its first record was written before the Application was created.
+    pub is_older: bool,
+    /// Whether its last record is of another package than the Application names.
+    pub is_of_another_package: bool,
+    /// Whether `spec.deletionPolicy` is `Delete`, and not just unset.
+    pub is_deletion_requested: bool,
+}
+
+impl UnclaimedRelease {
+    /// Deleting an Application that was created by mistake is no decision about the data of an earlier one.
+    #[must_use]
+    pub fn retention(self) -> Option<Retention> {
+        (self.is_older && (self.is_of_another_package || !self.is_deletion_requested)).then_some(Retention::NotResumed)
+    }
 }
 
 impl Retention {
@@ -84,6 +105,7 @@ impl Retention {
             Self::DeletionPolicy => "spec.deletionPolicy is Orphan",
             Self::Cascade => "the Application was deleted with --cascade=orphan",
             Self::DefinitionDeleted => "the CRD of Applications is being deleted",
+            Self::NotResumed => "they belong to an earlier Application, and this one did not resume them",
         };
         let message = format!(
             "the objects and release records stay because {cause}; an Application of the same name resumes them"

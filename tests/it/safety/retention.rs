@@ -111,6 +111,40 @@ async fn kept_values_are_not_given_to_another_package() {
     assert_eq!(data(&stage).await, before);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_application_that_never_resumed_a_kept_release_neither_gets_nor_deletes_it() {
+    let stage = Stage::new().await;
+    stage.publish(&stateful(""));
+    stage.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let operator = stage.operator(&[]).await;
+    install(&stage).await;
+    let before = data(&stage).await;
+    stage.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    stage.delete("web").await;
+
+    // Creation times have a resolution of one second.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    stage.install("web", "other", json!({})).await;
+    stage.fails_with("web", "ValuesOfAnotherPackage").await;
+    stage.change("web", json!({"deletionPolicy": "Delete"})).await;
+    stage.delete("web").await;
+    assert_eq!(data(&stage).await, before);
+
+    operator.stop().await;
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"packageVersion": "9.9.9"})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.until("web", "failing", |it| it["status"]["summary"]["state"] == "Failed").await;
+    stage.delete("web").await;
+    assert_eq!(data(&stage).await, before);
+
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"deletionPolicy": "Delete"})).await;
+    stage.until("web", "started", |it| !it["status"].is_null()).await;
+    stage.delete("web").await;
+    assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
+}
+
 /// RBAC forbids all requests for the marker, and a quota forbids only its creation.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {

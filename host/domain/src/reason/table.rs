@@ -567,8 +567,8 @@ reasons! {
             "Upgrading a CRD would change its group, names or scope, or drop a stored or served version.")
             .fix("Migrate the stored objects and upgrade the CRD manually."),
         ValuesOfAnotherPackage(Failed,
-            "A deleted application of the same name, but of another package, has left its generated values.")
-            .fix("Use that package or another name. If no PVC needs the values, delete the Secret in the message."),
+            "A deleted application of the same name, but of another package, has left its release or its generated values.")
+            .fix("Use that package or another name. The message says how to take the release over, or drop the values."),
     }
     "Requests to the API server" {
         ApiError(Failed, "The API server rejected a request without giving a reason."),

@@ -94,6 +94,17 @@ pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &
         .hint("use that package or another name; or delete the Secret, if no PVC needs its passwords any more")
 }
 
+/// Internal. The failure of an application whose name the kept release of another package still holds.
+#[doc(hidden)]
+#[must_use]
+pub fn release_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
+    let message = format!("the kept release '{}' and its generated values belong to package '{package}'", id.name());
+    Code::ValuesOfAnotherPackage.failure(message).hint(format!(
+        "use that package or another name; or give the release to this package with the annotation {}: \"true\"",
+        crate::request::TAKE_OVER
+    ))
+}
+
 /// The failure of a render that would overwrite these `SECRET/KEY` entries although no record has their values.
 #[must_use]
 pub fn values_lost(entries: &[String], import_was_tried: bool) -> Failure {

@@ -63,6 +63,11 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     if let Some(other) = foreign.and_then(|it| it.package).filter(|_| !intent.is_uninstalling()) {
         return Err(transient(rendering::values_of_another_package(&packages.env.id, &other)).into());
     }
+    let is_new = !(packages.env.id.is_module() || intent.desired.recorded.has_begun() || intent.is_uninstalling());
+    let kept = history.iter().rfind(|it| !it.written_by_helm).map(|it| &it.package.0);
+    if let Some(other) = kept.filter(|it| *it != name && is_new && !intent.desired.take_over) {
+        return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
+    }
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
     approvals::check(&packages.env, &loaded.package).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
