@@ -94,7 +94,8 @@ pub struct Instance {
     pub registrar: Option<Arc<Registrar>>,
     /// The uid of its `Application`; without it there are no Events.
     pub uid: Option<String>,
-    /// What is known about the modules that its platform lacks. It changes only under the write lock of [`Services::platform`].
+    /// What is known about the modules that its platform lacks. It changes only under the write lock of
+    /// [`Services::platform`](super::services::Services::platform).
     pub absent_modules: watch::Receiver<AbsentModules>,
     /// How long it waits.
     pub intervals: Intervals,
