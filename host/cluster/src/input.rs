@@ -159,7 +159,9 @@ impl Cluster {
     async fn retention_of_earlier_release(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
         let SeenApplication { id, application, desired, .. } = seen;
         let is_uninstalling = desired.deletion_step.is_some_and(|step| step != DeletionStep::Finalize);
-        if desired.recorded.has_begun() || is_uninstalling || self.is_namespace_terminating(id).await.unwrap_or(false) {
+        // Not `currentVersion`, which shows the version of a kept release as soon as the package is loaded.
+        let has_applied = application.status.as_ref().is_some_and(|it| it.last_applied_configuration.is_some());
+        if has_applied || is_uninstalling || self.is_namespace_terminating(id).await.unwrap_or(false) {
             return Ok(None);
         }
         let history = self.release_history(id).await?;

@@ -78,7 +78,7 @@ pub enum Retention {
     NotResumed,
 }
 
-/// What is known about the release of a deleted Application that has applied no version.
+/// What is known about the release of a deleted Application that has never applied its settings.
 #[derive(Debug, Clone, Copy)]
 pub struct UnclaimedRelease {
     /// Whether its first record was written before the Application was created.

@@ -28,7 +28,8 @@ fn stateful(annotations: &str) -> PackageSource {
 
 async fn install(stage: &Stage) {
     stage.install("web", "shop", json!({})).await;
-    stage.until("web", "installed", |it| condition(it, "Installed").starts_with("True")).await;
+    let has_applied = |it: &Value| it["status"]["lastAppliedConfiguration"].is_object();
+    stage.until("web", "installed", |it| condition(it, "Installed").starts_with("True") && has_applied(it)).await;
 }
 
 /// The UID of the PVC, and the password.
@@ -133,8 +134,17 @@ async fn an_application_that_never_resumed_a_kept_release_neither_gets_nor_delet
     operator.stop().await;
     stage.install("web", "shop", json!({})).await;
     stage.change("web", json!({"packageVersion": "9.9.9"})).await;
-    let _operator = stage.operator(&[]).await;
+    let operator = stage.operator(&[]).await;
     stage.until("web", "failing", |it| it["status"]["summary"]["state"] == "Failed").await;
+    stage.delete("web").await;
+    assert_eq!(data(&stage).await, before);
+
+    operator.stop().await;
+    stage.publish(&plain("shop", "2.0.0", "").with("templates/secret.yaml", PASSWORD));
+    stage.install("web", "shop", json!({})).await;
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let _operator = stage.operator(&[]).await;
+    stage.until("web", "waiting for approval", |it| it["status"]["pendingDeletion"].is_object()).await;
     stage.delete("web").await;
     assert_eq!(data(&stage).await, before);
 
