@@ -21,7 +21,6 @@ use http::{Method, Request};
 use kube::client::Body;
 use serde_json::{Value, json};
 
-use crate::Cluster;
 use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
@@ -30,6 +29,7 @@ use crate::release::{
     claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, owner_before_deletion, with_creator,
 };
 use crate::request::Target;
+use crate::{Cluster, helm_marks};
 
 /// Field manager of what a release applies.
 const MANAGER: &str = "barbless";
@@ -220,8 +220,9 @@ impl Look<'_> {
         };
         if let Some(live) = &live {
             let owned = seen.role != Role::Definition && must_be_ours(target, object);
+            let is_taken = self.take_over && helm_marks(live).is_some_and(|marks| marks.are_of(self.application));
             let owner = match owned {
-                true => foreign_owner(self.application, target, live, managed),
+                true => foreign_owner(self.application, target, live, managed || is_taken),
                 false => claimed_by(self.application, target, live),
             };
             if let Some(owner) = owner {

@@ -53,8 +53,9 @@ pub(super) async fn load(
             state.import_from = recorded_manifests(history, &state);
         }
     }
-    if !state.values.is_empty() {
-        env.instance.redactor.add_texts(state.values.secrets());
+    env.instance.redactor.add_texts(state.values.secrets());
+    // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
+    if !state.values.is_empty() && Record::awaiting_adoption(history).is_none() {
         let requests = intent.options.rotations.clone();
         for item in requests.difference(&identity.rotations) {
             let (secret, key) = rendering::rotation_target(item);
