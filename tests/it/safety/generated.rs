@@ -178,7 +178,10 @@ async fn an_automatic_rollback_keeps_what_the_failed_version_rotated() {
     let (stage, operator) = install(&without_hooks()).await;
     let check = crate::release::chart::job("check").hook("post-upgrade").run("fail").0.to_string();
     let failing = plain("shop", "2.0.0", MANIFEST).with("templates/secret.yaml", SECRETS);
-    stage.publish(&failing.with("templates/check.yaml", &check));
+    let claim = crate::release::chart::object("v1", "PersistentVolumeClaim", "new")
+        .note("werf.io/track-termination-mode", "NonBlocking")
+        .set("/spec", json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}));
+    stage.publish(&failing.with("templates/check.yaml", &check).with("templates/claim.yaml", &claim.0.to_string()));
     set_word(&stage, "one").await;
     let first = secrets(&stage).await;
     operator.stop().await;
@@ -199,6 +202,7 @@ async fn an_automatic_rollback_keeps_what_the_failed_version_rotated() {
     assert_eq!(after["kept"]["a"], edited);
     assert_ne!(after["plain"]["a"], first["plain"]["a"]);
     assert_eq!(after["plain"]["crt"], first["plain"]["crt"]);
+    assert!(stage.object("v1", "PersistentVolumeClaim", "new").await.is_object());
     operator.stop().await;
 }
 

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::Rendered;
 use crate::event::Failure;
 use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, ROTATE_SECRETS};
@@ -72,6 +73,23 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
     let live = secret_data(live);
     let differs = |key: &str, wanted: &Vec<u8>| live.get(key).is_some_and(|found| !found.is_empty() && found != wanted);
     secret_data(manifest).into_iter().filter(|(key, wanted)| differs(key, wanted)).map(|(key, _)| key).collect()
+}
+
+/// Internal. Gives the `SECRET/KEY` entry of `manifests` the value that it has in the first of `newer` that has it. Returns
+/// whether there is one.
+#[doc(hidden)]
+pub fn carry_over<'a>(entry: &str, manifests: &mut [Rendered], newer: impl IntoIterator<Item = &'a Value>) -> bool {
+    let Some((name, key)) = entry.split_once('/') else { return false };
+    let is_named = |it: &Value| it["kind"] == "Secret" && it["metadata"]["name"] == name;
+    let value = newer.into_iter().filter(|it| is_named(it)).find_map(|it| secret_data(it).remove(key));
+    let Some(value) = value else { return false };
+    for secret in manifests.iter_mut().map(|it| &mut it.object).filter(|it| is_named(it)) {
+        if let Some(Value::Object(plain)) = secret.get_mut("stringData") {
+            plain.remove(key);
+        }
+        secret["data"][key] = STANDARD.encode(&value).into();
+    }
+    true
 }
 
 /// The refusal of a rollback that would bring back the retired values of these `SECRET/KEY` entries.

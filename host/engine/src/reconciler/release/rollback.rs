@@ -9,7 +9,9 @@ use barbless_domain::gate::DataAtRisk;
 use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
-use barbless_domain::release::{PlanInput, ReleaseAction, ReleaseStatus, conflict, data_loss, history};
+use barbless_domain::release::{
+    PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
+};
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
 use jiff::Timestamp;
@@ -43,7 +45,8 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
         Ok(history) => history,
         Err(failure) => return Answer::Failed(failure),
     };
-    let rotated = generated::rotated_since(&history, revision);
+    let target = history.iter().find(|it| it.revision == revision);
+    let rotated = target.map(|target| restored_objects(intent, &history, target).1).unwrap_or_default();
     let (stored, rotated) =
         (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
     match revisions::check_rollback(&stored, revision, &rotated) {
@@ -55,6 +58,18 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
         Err(failure) => return Answer::Refused(failure),
     }
     Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
+}
+
+/// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An
+/// automatic rollback takes the current values instead: nobody is there to choose another way back.
+fn restored_objects(intent: &Intent, history: &[Record], target: &Record) -> (Vec<Rendered>, Vec<String>) {
+    let (mut objects, mut rotated) = (target.rendered(), generated::rotated_since(history, target.revision));
+    if intent.is_rollback_automatic(target.revision) {
+        let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
+        let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
+        rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, newer.clone()));
+    }
+    (objects, rotated)
 }
 
 /// Takes the request off, unless it is another one by now.
@@ -121,7 +136,7 @@ async fn prepare_rollback<'a>(
         application: &release.env.id,
         package: &target.package.0,
         action: ReleaseAction::Rollback,
-        rendered: target.rendered(),
+        rendered: restored_objects(intent, history, target).0,
         definitions: Vec::new(),
         previous: &previous,
         maintenance,
