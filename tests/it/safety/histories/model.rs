@@ -19,8 +19,7 @@ mod steps;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use barbless_sandbox::Sandbox;
@@ -30,6 +29,8 @@ use history::{History, Log};
 
 /// The histories that CI plays.
 const QUICK_SET: u64 = 24;
+/// CI also plays these: a take-over without records, and a rotation in an interrupted adoption.
+const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
@@ -59,24 +60,24 @@ fn play(seed: u64, packages: &Path, sandbox: &Sandbox) -> (Log, Result<(), Viola
 #[test]
 fn the_safety_promises_hold_where_features_meet() {
     let (seed, count) = (number("BARBLESS_SEED"), number("BARBLESS_HISTORIES"));
+    let rare = RARE_SEEDS.into_iter().filter(move |_| seed.is_none() && count.is_none());
     let (first, count) = (seed.unwrap_or(1), count.unwrap_or(if seed.is_some() { 1 } else { QUICK_SET }));
+    let mut unfinished = BTreeSet::from_iter((first..first + count).chain(rare));
     let packages = Arc::new(tempfile::tempdir().unwrap());
     package::publish(packages.path());
 
-    let (next, (sender, results)) = (Arc::new(AtomicU64::new(first)), mpsc::channel());
+    let (next, (sender, results)) = (Arc::new(Mutex::new(unfinished.clone())), mpsc::channel());
     for _ in 0..std::thread::available_parallelism().map_or(1, usize::from).min(8) {
         let (next, sender, packages) = (Arc::clone(&next), sender.clone(), Arc::clone(&packages));
         std::thread::spawn(move || {
             let sandbox = crate::world::sandbox();
-            let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            for seed in seeds.take_while(|seed| *seed < first + count) {
+            for seed in std::iter::from_fn(|| next.lock().unwrap().pop_first()) {
                 let _ = sender.send((seed, play(seed, packages.path(), &sandbox)));
             }
         });
     }
     drop(sender);
 
-    let mut unfinished = BTreeSet::from_iter(first..first + count);
     let (mut failed, mut coverage) = (BTreeMap::<_, Vec<u64>>::new(), BTreeMap::<_, usize>::new());
     while let Ok((seed, (log, result))) = results.recv_timeout(WATCHDOG) {
         unfinished.remove(&seed);
