@@ -149,6 +149,22 @@ async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest
     operator.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotation_from_before_the_installation_does_not_change_its_values() {
+    let stage = Stage::new().await;
+    stage.platform(&json!({"modules": {"storage": "1.0.0"}}));
+    stage.publish(&without_hooks());
+    stage.install("app", "shop", nothing()).await;
+    stage.cluster.annotate_application(&stage.id("app"), ROTATE_SECRETS, Some("plain/a@1")).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    stage.ready("app").await;
+    let first = secrets(&stage).await;
+    set_word(&stage, "one").await;
+    assert!(first["plain"]["a"].is_string(), "{first}");
+    assert_eq!(secrets(&stage).await["plain"]["a"], first["plain"]["a"]);
+    operator.stop().await;
+}
+
 async fn edit_kept_value(stage: &Stage) -> &'static str {
     const EDITED: &str = "Y2hvc2VuLWJ5LWFkbWlu";
     let mut secret = stage.object("v1", "Secret", "kept").await;

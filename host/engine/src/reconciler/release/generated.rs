@@ -69,6 +69,9 @@ pub(super) async fn load(
             }
         }
         identity.rotations = requests;
+    } else if state.values.is_empty() && state.import_from.is_empty() {
+        // The values will be new anyway. Rotating them at the next render would lock out a database that already uses them.
+        identity.rotations.clone_from(&intent.options.rotations);
     }
     Ok(state)
 }
