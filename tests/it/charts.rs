@@ -2,6 +2,7 @@
 
 mod commands;
 mod operator;
+mod release;
 
 use std::path::{Path, PathBuf};
 

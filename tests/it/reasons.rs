@@ -21,7 +21,7 @@ const OTHER_WORDS: &[&str] = &[
     // Kubernetes: kinds, values of fields, and reasons that Barbless only reads.
     "AdmissionReview ConversionReview DeleteOptions Status Scale TokenReview SubjectAccessReview PodSecurityPolicy \
      CSIStorageCapacity LeaseCandidate LocalSubjectAccessReview PodCertificateRequest ResourceClaim \
-     ResourceClaimTemplate SecretProviderClass \
+     ResourceClaimTemplate SecretProviderClass Class VolumeAttributesClass \
      SecretList ClusterRoleList ClusterRoleBindingList RoleList RoleBindingList True False Normal Warning Success \
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \
@@ -187,13 +187,14 @@ fn codes_from_outside_exit_1() {
 }
 
 #[test]
-fn a_chart_that_asks_for_a_service_account_token_exits_6() {
+fn a_chart_that_asks_for_the_token_of_the_operator_exits_6() {
     let folder = tempfile::tempdir().unwrap();
     let chart = folder.path().join("token");
     std::fs::create_dir_all(chart.join("templates")).unwrap();
     let write = |path: &str, text: &str| std::fs::write(chart.join(path), text).unwrap();
     write("Chart.yaml", "{apiVersion: v2, name: token, version: 1.0.0}");
-    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: token}, type: kubernetes.io/service-account-token}";
+    let secret = "{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token, \
+        metadata: {name: token, annotations: {kubernetes.io/service-account.name: barbless}}}";
     write("templates/secret.yaml", secret);
     let output = barbless(&["dev", "--once", chart.to_str().unwrap()]);
     let stderr = text(&output.stderr);

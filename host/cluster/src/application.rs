@@ -192,6 +192,8 @@ pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplicat
     let id = id.map_err(|error| bad(Code::BadName.as_str(), error.to_string()))?;
     let application: Application = serde_json::from_value(object.clone())
         .map_err(|error| bad(Code::BadApplication.as_str(), error.to_string()))?;
+    let id = id.with_release(object["spec"]["release"]["name"].as_str());
+    let id = id.map_err(|error| bad(Code::BadName.as_str(), format!("spec.release.name: {error}")))?;
     let mut desired = desired(&application);
     for (field, hint) in [
         ("settingsVersion", "settings are not converted: write them for the schema of spec.packageVersion"),
@@ -236,6 +238,11 @@ fn desired(application: &Application) -> Desired {
         });
         let failure = policy.problem().cloned().or(no_source);
         desired.refused.extend(failure.map(|failure| RefusedRequest { place: "spec.update".to_owned(), failure }));
+    }
+    if let Some(release) = spec.release.as_ref().map(|it| json!(it)) {
+        desired.refused.extend(barbless_domain::release::spec::ReleaseSpec::refusal(&release));
+        // A loop that gets only `Desired` reads the options if this is not empty.
+        desired.retry.push_str(&barbless_domain::values::digest(&release));
     }
     if let Some(drift) = &spec.drift_detection {
         // A change of it starts a reconciliation, which sets up the watches.

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 mod approval;
 mod drift;
 mod module;
+mod release;
 mod settings_from;
 mod update;
 mod verify;
@@ -22,6 +23,7 @@ mod verify;
 pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval, PendingDeletion};
 pub use drift::{DriftDetection, DriftMode, IgnoreRule};
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
+pub use release::{CrdPolicy, ReleaseSettings};
 pub use settings_from::{SettingsReference, SettingsReferenceKind};
 pub use update::{AutoRollback, BlockOnAlerts, Day, Update, UpdateMode, UpdateWindow};
 pub use verify::{Keyless, SignerIdentity, Verify};
@@ -119,6 +121,9 @@ pub struct ApplicationSpec {
     /// Has no effect. Use `update.channel` to follow a channel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_channel: Option<String>,
+    /// How the Helm release is named and applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<ReleaseSettings>,
     /// Settings of the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
@@ -640,6 +645,11 @@ pub fn crds() -> Vec<Value> {
     if let Some(Value::Object(schema)) = application.pointer_mut("/spec/versions/0/schema/openAPIV3Schema") {
         // Names of objects are made of it, and it is a part of an id with dots.
         let most = ApplicationId::NAME_MAX;
+        let release = |it: &str| {
+            format!(
+                "(has({it}.spec.release) && has({it}.spec.release.name) ? {it}.spec.release.name : {it}.metadata.name)"
+            )
+        };
         schema.insert(
             "x-kubernetes-validations".to_owned(),
             json!([
@@ -647,6 +657,8 @@ pub fn crds() -> Vec<Value> {
                  "message": format!("the name of an Application must be at most {most} characters")},
                 {"rule": "!self.metadata.name.contains('.')",
                  "message": "the name of an Application must not contain dots"},
+                {"rule": format!("{} == {}", release("self"), release("oldSelf")),
+                 "message": "spec.release.name is immutable: create another Application"},
             ]),
         );
     }

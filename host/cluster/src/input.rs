@@ -11,6 +11,7 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention, UnclaimedRelease};
 use barbless_domain::operation::Propagation;
 use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{RemovalInput, plan_removal};
 use barbless_domain::request::Requests;
 use k8s_openapi::jiff::Timestamp;
@@ -44,7 +45,9 @@ impl SeenApplication {
     #[must_use]
     pub fn options(&self) -> ApplicationOptions {
         let (annotations, spec) = (self.application.metadata.annotations.as_ref(), &self.application.spec);
-        ApplicationOptions::of(annotations.unwrap_or(&BTreeMap::new()), &json!(spec.drift_detection))
+        let mut options = ApplicationOptions::of(annotations.unwrap_or(&BTreeMap::new()), &json!(spec.drift_detection));
+        options.release = ReleaseSpec::of(&json!(spec.release));
+        options
     }
 
     /// Internal. Whether this is an earlier state of the object than `other`.
@@ -70,6 +73,7 @@ impl Cluster {
         };
         let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
         let mut options = ApplicationOptions::of(&annotations, &object["spec"]["driftDetection"]);
+        options.release = ReleaseSpec::of(&object["spec"]["release"]);
         if !id.is_module()
             && metadata(&object, "deletionTimestamp").is_some()
             && let Ok(seen) = crate::application::parse(&object)
@@ -166,7 +170,7 @@ impl Cluster {
         }
         let history = self.release_history(id).await?;
         let (Some(first), Some(last)) = (history.first(), history.last()) else { return Ok(None) };
-        let name = format!("sh.helm.release.v1.{}.v{}", id.name(), first.revision);
+        let name = format!("sh.helm.release.v1.{}.v{}", id.release_name(), first.revision);
         let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
         let secret =
             self.get(&ObjectRef { gvk, namespace: id.namespace().to_owned(), name }).await?.unwrap_or_default();

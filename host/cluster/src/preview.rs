@@ -11,6 +11,7 @@ use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
     is_kept, is_permanent, stale, why_kept,
@@ -213,11 +214,18 @@ impl Look<'_> {
             Live::Found(resource, live) => (resource, Some(live)),
             Live::Absent(resource) => (resource, None),
             Live::NotServed if self.is_defined(target) => return Ok(seen),
+            Live::NotServed if matches!(seen.role, Role::Hook(_)) => {
+                return Ok(Foreseen { outlook: unserved_hook(), ..seen });
+            }
             Live::NotServed => {
                 seen.outlook = refused(&Error::KindNotServed { gvk: target.gvk.clone() });
                 return Ok(seen);
             }
         };
+        if live.is_some() && is_create_only(object) {
+            let outlook = PlannedChange::Left("it exists, and is only created".to_owned());
+            return Ok(Foreseen { outlook, ..seen });
+        }
         if let Some(live) = &live {
             let owned = seen.role != Role::Definition && must_be_ours(target, object);
             let is_taken = self.take_over && helm_marks(live).is_some_and(|marks| marks.are_of(self.application));
@@ -398,7 +406,7 @@ impl Look<'_> {
                 seen.before = Some(live);
             }
             Live::NotServed if !self.is_defined(&hook.target) => {
-                seen.outlook = refused(&Error::KindNotServed { gvk: hook.target.gvk.clone() });
+                seen.outlook = unserved_hook();
             }
             Live::Absent(_) | Live::NotServed => {}
         }
@@ -462,6 +470,10 @@ fn by_policy(target: &ObjectRef, object: &Value, exists: bool) -> Option<Planned
         true if recreated => Some(PlannedChange::Recreated("its delete policy removes it first".to_owned())),
         _ => None,
     }
+}
+
+fn unserved_hook() -> PlannedChange {
+    PlannedChange::Untried("the cluster does not serve its kind yet; an earlier step has to install the CRD".to_owned())
 }
 
 fn refused(error: &Error) -> PlannedChange {

@@ -27,6 +27,7 @@ use crate::limits::RECORD_BYTES;
 use crate::request::label;
 
 mod chart_files;
+mod claimant;
 mod codec;
 mod fields;
 mod identity;

@@ -348,7 +348,11 @@ impl ReleaseError {
             ),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),
-            Self::TimedOut { .. } | Self::ObjectFailed { .. } => Some("look at the events and logs of these objects"),
+            Self::TimedOut { .. } => Some(
+                "look at the events and logs of these objects; an Application can set spec.release.timeout and \
+                 spec.release.wait",
+            ),
+            Self::ObjectFailed { .. } => Some("look at the events and logs of these objects"),
             Self::HookFailed { .. } => Some("look at the logs and events of the hook's Pods"),
             Self::Request(_) | Self::Cancelled => None,
         }

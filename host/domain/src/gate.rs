@@ -239,8 +239,10 @@ pub fn needs_authority(plan: &Plan) -> bool {
 
 /// The objects that a plan writes, each with its template file.
 pub fn written(plan: &Plan) -> impl Iterator<Item = (&ObjectRef, &Value, &str)> {
-    let runs = |event: &HookEvent| {
-        plan.action != ReleaseAction::Uninstall || matches!(event, HookEvent::PreDelete | HookEvent::PostDelete)
+    let runs = |event: &HookEvent| match plan.action {
+        ReleaseAction::Uninstall => matches!(event, HookEvent::PreDelete | HookEvent::PostDelete),
+        ReleaseAction::Test => true,
+        _ => *event != HookEvent::Test,
     };
     let objects = plan.objects().chain(&plan.definitions).map(|it| (&it.target, &it.object, it.source.as_str()));
     let hooks = plan.hooks.iter().filter(move |(event, _)| runs(event)).flat_map(|(_, hooks)| hooks);
@@ -266,6 +268,9 @@ pub fn missing_permissions(
     let mut missing = known.to_vec();
     missing
         .extend(written(plan).filter_map(|(target, _, file)| MissingPermission::of_rendered(id, grant, target, file)));
+    missing.extend(
+        written(plan).filter_map(|(target, object, file)| MissingPermission::of_token(id, grant, target, object, file)),
+    );
     let extended = grant.extended(&missing);
     for (target, object, _) in written(plan) {
         grant::allows_rendered(id, &extended, target, object)

@@ -12,7 +12,7 @@
 //!
 //! **What `*` does not cover.** A permission for rbac.authorization.k8s.io, certificates.k8s.io,
 //! admissionregistration.k8s.io and apiregistration.k8s.io has to name the group and the kind: who may write these may
-//! give rights to others. Workload kinds are ordinary kinds; [`policy`] bounds what their Pods may be.
+//! give rights to others. So does one for Leases and ServiceAccount tokens, which only templates can have. Workload kinds are ordinary kinds; [`policy`] bounds what their Pods may be.
 //!
 //! **Modules** reach the namespaces that a permission lists. No pattern with `*` stands for the namespace of the operator,
 //! nor for the Namespace objects of that and of the one that modules share. What a wide watch or list brings all the same
@@ -39,9 +39,10 @@ pub mod policy;
 mod reach;
 #[cfg(test)]
 mod tests;
+mod token;
 mod webhook;
 
-pub(crate) use kinds::{is_host_kind, is_host_plural};
+pub(crate) use kinds::{is_built_in, is_host_kind, is_host_plural};
 pub use object::{allows_object, check_result, other_owner};
 pub(crate) use object::{has_host_label, is_record, passes_for_record};
 pub use patch::check_patch;
@@ -470,8 +471,8 @@ pub fn allows_binding(
 }
 
 /// May the templates of a package have this object? The host applies what they render with its own rights, so they may
-/// not hand these on: kinds that give rights need a permission with `apply` that names them, as for hooks; credentials
-/// and the objects of the host are refused. Outside of the own namespace every kind needs `apply`.
+/// not hand these on: kinds that give rights, Leases and ServiceAccount tokens need a permission that names them; the
+/// objects and credentials of the host are refused. Outside of the own namespace every kind needs `apply`.
 #[must_use]
 pub fn allows_rendered(
     application: &ApplicationId,
@@ -481,14 +482,18 @@ pub fn allows_rendered(
 ) -> Decision {
     let gvk = &target.gvk;
     let what = format!("rendered {target}");
-    if let Some(why) = kinds::forbidden(application, gvk).filter(|_| gvk.group != "apiextensions.k8s.io") {
+    if let Some(why) = kinds::unrenderable(application, target) {
         return deny(Code::HostObject.as_str(), &what, why, "remove the object from the templates");
     }
-    if gvk.group.is_empty()
-        && gvk.kind == "Secret"
-        && object.get("type").and_then(serde_json::Value::as_str) == Some("kubernetes.io/service-account-token")
-    {
-        return deny("Credentials", &what, "the Secret requests a ServiceAccount token", "use a projected volume");
+    if let Some(token) = token::TokenSecret::of(target, object) {
+        if let Some(why) = token.forbidden() {
+            let hint = "name a ServiceAccount of the package in the annotation kubernetes.io/service-account.name";
+            return deny("Credentials", &what, why, hint);
+        }
+        let wanted = token.wanted(application);
+        if !wanted.is_in(grant) {
+            return wanted.not_granted(grant, &what);
+        }
     }
     if application.is_module() && object["type"] == "bootstrap.kubernetes.io/token" {
         return deny("Credentials", &what, "the Secret would be a cluster credential", "remove it from the templates");
@@ -502,7 +507,7 @@ pub fn allows_rendered(
         );
     }
     let wanted = Wanted::apply(application, target);
-    if (kinds::gives_rights(gvk) || target.namespace != application.namespace()) && !wanted.is_in(grant) {
+    if (kinds::must_be_named(gvk) || target.namespace != application.namespace()) && !wanted.is_in(grant) {
         return wanted.not_granted(grant, &what);
     }
     Decision::Allow

@@ -1,6 +1,8 @@
 //! Names: validated once, at the edge.
 
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
 
@@ -41,12 +43,41 @@ pub fn dns_label(kind: &'static str, value: &str) -> Result<(), BadName> {
 
 /// An installed instance of a package: `<namespace>.<name>` of an application, `<name>` of a module. Names have no dots, so
 /// the two never meet.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ApplicationId {
     namespace: String,
     name: String,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     module: bool,
+    /// `spec.release.name`. It is immutable, so comparisons ignore it: an id made of a name alone finds the same application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    release: Option<Box<str>>,
+}
+
+impl PartialEq for ApplicationId {
+    fn eq(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for ApplicationId {}
+
+impl PartialOrd for ApplicationId {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for ApplicationId {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.key().cmp(&other.key())
+    }
+}
+
+impl Hash for ApplicationId {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.key().hash(state);
+    }
 }
 
 impl ApplicationId {
@@ -74,7 +105,7 @@ impl ApplicationId {
             });
         }
         dns_label("application name", name)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: false })
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: false, release: None })
     }
 
     /// Makes the id of a module. `namespace` is the one that all modules share: it has their release records, and their
@@ -89,7 +120,34 @@ impl ApplicationId {
             return Err(BadName { kind: "module name", value: name.to_owned(), reason });
         }
         dns_label("module name", name)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: true })
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: true, release: None })
+    }
+
+    /// Internal. The same application with this `spec.release.name`.
+    ///
+    /// # Errors
+    /// [`BadName`] if Helm would refuse the name.
+    #[doc(hidden)]
+    pub fn with_release(&self, name: Option<&str>) -> Result<Self, BadName> {
+        if let Some(name) = name {
+            let bad = |reason| BadName { kind: "release name", value: name.to_owned(), reason };
+            if name.len() > Self::MODULE_NAME_MAX {
+                return Err(bad("it is longer than 53 characters"));
+            }
+            name.split('.').try_for_each(|part| dns_label("release name", part)).map_err(|it| bad(it.reason))?;
+        }
+        Ok(Self { release: name.map(Box::from), ..self.clone() })
+    }
+
+    /// Internal. The name of its Helm release, which the release records have.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn release_name(&self) -> &str {
+        self.release.as_deref().unwrap_or(&self.name)
+    }
+
+    fn key(&self) -> (&str, &str, bool) {
+        (&self.namespace, &self.name, self.module)
     }
 
     /// Whether it is a module, [`Self::GLOBAL`] included.

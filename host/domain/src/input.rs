@@ -10,6 +10,7 @@ use crate::drift::DriftPolicy;
 use crate::event::{Desired, Failure};
 use crate::reason::Code;
 use crate::release::conflict::{self, Rule};
+use crate::release::spec::{CrdPolicy, ReleaseSpec};
 use crate::release::{Plan, rendering};
 use crate::request::{KEEP_SECRETS, ROLLBACK_TO, TAKE_OVER_ALLOW_CHANGES};
 
@@ -34,6 +35,8 @@ impl From<Desired> for ApplicationInput {
 pub struct ApplicationOptions {
     /// `spec.driftDetection`, if it is on.
     pub drift: Option<DriftPolicy>,
+    /// `spec.release`.
+    pub release: ReleaseSpec,
     /// The ID in [`APPROVE_DELETION`].
     pub deletion_approval: Option<String>,
     /// The items of [`crate::request::ROTATE_SECRETS`].
@@ -55,6 +58,7 @@ impl ApplicationOptions {
         let is_set = |name: &str| annotations.get(name).is_some_and(|value| value == "true");
         Self {
             drift: DriftPolicy::of(drift_detection),
+            release: ReleaseSpec::default(),
             deletion_approval: annotations.get(APPROVE_DELETION).map(|it| approved_id(it).to_owned()),
             rotations: rendering::rotation_requests(annotations),
             keeps_secrets: is_set(KEEP_SECRETS),
@@ -152,6 +156,9 @@ impl Intent {
         let (mut rules, drift) = (conflict::read(&self.desired.field_conflicts)?, self.options.drift.as_ref());
         rules.extend(drift.into_iter().flat_map(|it| it.apply_rules(&plan.objects)));
         rules.extend_from_slice(restoring);
+        if self.options.release.crds == Some(CrdPolicy::Replace) {
+            rules.extend(conflict::take_all(&plan.definitions));
+        }
         rules.extend(drift.into_iter().filter(|_| only_recreates).flat_map(|it| it.recreation_rules(&plan.objects)));
         Ok(rules)
     }

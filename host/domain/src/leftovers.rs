@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::grant::INSTANCE_LABEL;
 use crate::identity::ObjectRef;
 use crate::release::is_kept;
+use crate::release::spec::is_create_only;
 
 /// The objects that remain after an uninstall.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,6 +50,8 @@ fn why_kept(target: &ObjectRef, object: &Value, stateful_sets: &[Value]) -> Opti
         Some("resource policy keep")
     } else if target.gvk.is_definition() {
         Some("CRD")
+    } else if is_create_only(object) {
+        Some("from crds/")
     } else if metadata["annotations"]["helm.sh/hook"].is_string() {
         Some("Helm hook")
     } else if target.gvk.is_core("PersistentVolumeClaim") && stateful_sets.iter().any(|set| retains(set, target)) {

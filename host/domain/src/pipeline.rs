@@ -427,6 +427,7 @@ impl App {
     fn observed(&mut self, input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
         let new = Arc::new(input.desired);
         let old = self.desired.replace(Arc::clone(&new));
+        let is_release_changed = self.options.release != input.options.release;
         self.options = Arc::new(input.options);
         if self.options.drift.is_none() {
             self.facts.edited.clear();
@@ -481,6 +482,9 @@ impl App {
             self.reschedule(Cause::MaintenanceChanged, now, out);
         } else if old.resource_requests != new.resource_requests {
             self.reschedule(Cause::ResourceRequestsChanged, now, out);
+        } else if is_release_changed {
+            // The running apply may be waiting for something that the new spec does not wait for.
+            self.reschedule(Cause::RetryRequested, now, out);
         } else if new.take_over && !old.take_over && !self.id.is_module() {
             // The values of the Helm release now apply, so hooks have to run again.
             self.reschedule(Cause::RetryRequested, now, out);

@@ -32,6 +32,7 @@ mod helm;
 pub mod history;
 mod identity;
 mod names;
+mod nulls;
 mod order;
 mod output;
 mod removal;
@@ -40,6 +41,8 @@ pub mod rendering;
 pub mod revisions;
 #[doc(hidden)]
 pub mod schema_fields;
+#[doc(hidden)]
+pub mod spec;
 pub mod stale;
 mod status;
 #[cfg(test)]
@@ -48,6 +51,8 @@ pub mod tracking;
 mod unchanged;
 mod workload;
 
+#[doc(hidden)]
+pub use accept::assumed_scope;
 pub use accept::belongs_to_host;
 pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
 pub use digest::digest;
@@ -68,6 +73,8 @@ pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
 
 use graph::{Graph, sort_for_install, sort_for_removal};
+use order::LateKinds;
+use spec::PlanOptions;
 
 /// Label of everything that a package brings.
 pub const HERITAGE_LABEL: &str = "heritage";
@@ -231,7 +238,7 @@ pub struct Plan {
     pub package: String,
     /// What is done to the release.
     pub action: ReleaseAction,
-    /// Definitions of kinds that come first, are upgraded when that is safe, and are never deleted.
+    /// The objects of `crds/`. They come first and are never deleted. A CRD is upgraded when that is safe.
     pub definitions: Vec<ReleaseObject>,
     /// The objects of the release that this operation deploys, in order of installation.
     pub objects: Vec<ReleaseObject>,
@@ -289,6 +296,16 @@ impl Plan {
     #[must_use]
     pub fn hook(&self, event: HookEvent, index: usize) -> Option<&HelmHook> {
         self.hooks.get(&event)?.get(index)
+    }
+
+    /// Internal. [`Self::all_hooks`] without tests, unless the plan runs them. Only `helm test` does, with the user's
+    /// credentials, so nothing is checked for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn managed_hooks(&self) -> Vec<&HelmHook> {
+        let mut hooks = self.all_hooks();
+        hooks.retain(|hook| self.action == ReleaseAction::Test || hook.events.iter().any(|it| *it != HookEvent::Test));
+        hooks
     }
 
     /// Every Helm hook once, in the order of the first event that it has.
@@ -392,12 +409,26 @@ pub fn plan(
 /// # Errors
 /// As [`plan`].
 pub fn plan_across_namespaces(
+    input: PlanInput<'_>,
+    scope_of: impl Fn(&Gvk) -> Option<Scope>,
+    outside_allowed: impl Fn(&ObjectRef) -> bool,
+) -> Result<Plan, Refused> {
+    plan_with(input, PlanOptions::default(), scope_of, outside_allowed)
+}
+
+/// Internal. As [`plan_across_namespaces`], with options.
+///
+/// # Errors
+/// As [`plan`].
+#[doc(hidden)]
+pub fn plan_with(
     mut input: PlanInput<'_>,
+    options: PlanOptions,
     scope_of: impl Fn(&Gvk) -> Option<Scope>,
     outside_allowed: impl Fn(&ObjectRef) -> bool,
 ) -> Result<Plan, Refused> {
     let action = input.action;
-    let accepted = accept::accept(&mut input, &scope_of, &outside_allowed)?;
+    let accepted = accept::accept(&mut input, options, &scope_of, &outside_allowed)?;
     let (mut objects, defined, hooks) = (accepted.objects, accepted.defined, accepted.hooks);
     let manifests =
         objects.iter().map(|(object, _)| &object.object).chain(accepted.definitions.iter().map(|it| &it.object));
@@ -406,7 +437,8 @@ pub fn plan_across_namespaces(
     let digest = digest(manifests.chain(every_hook));
 
     objects.retain(|(_, directives)| directives.is_deployed(action, Phase::Main));
-    sort_for_install(&mut objects, &defined);
+    let late = LateKinds::new(defined, objects.iter().map(|(object, _)| object));
+    sort_for_install(&mut objects, &late);
 
     // Hooks count as present: an object that became a hook is no longer the release's to delete.
     let present: BTreeSet<_> = objects
@@ -420,15 +452,15 @@ pub fn plan_across_namespaces(
     let (kept, mut dropped) = removal::kept_and_going(input.application, dropped, in_use);
     sort_for_removal(&mut dropped);
 
-    let mut graph = Graph::default();
+    let mut graph = Graph::new(options.skips_waiting);
     let events = if input.skip_hooks {
         (None, None)
     } else {
         (HookEvent::of(action, Phase::Before), HookEvent::of(action, Phase::After))
     };
     let of = |event: Option<HookEvent>| event.and_then(|event| Some((event, hooks.get(&event)?.as_slice())));
-    let mut gate = graph.definitions(accepted.definitions.len(), Vec::new());
-    gate = graph.objects(of(events.0), &objects, &defined, gate);
+    let mut gate = graph.definitions(&accepted.definitions);
+    gate = graph.objects(of(events.0), &objects, &late, gate);
     gate = graph.removals(&dropped, DeleteCause::Dropped, gate);
     if let Some((event, hooks)) = of(events.1) {
         graph.hooks(event, hooks, gate);

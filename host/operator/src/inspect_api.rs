@@ -21,6 +21,7 @@ use status::Reader;
 
 pub(crate) mod auth;
 pub mod errors;
+mod held_hooks;
 mod history;
 pub mod leader;
 pub mod query;

@@ -538,3 +538,19 @@ async fn n3_an_object_of_nobody_is_deployed_at_its_moments_and_never_deleted() {
     site.uninstall().await.unwrap();
     assert!(site.has(&object("v1", "ConfigMap", "free")).await);
 }
+
+#[tokio::test]
+async fn a_hook_can_be_of_a_kind_that_an_earlier_hook_installs() {
+    let site = Site::new().await;
+    site.api.alone().await;
+    let installer = job("crds").hook("pre-install");
+    let widget = object("example.com/v1", "Widget", "w").hook("post-install");
+    // The Job stands for one that applies the CRD, so the kind is unknown while the release is planned.
+    let chart = chart().put("a.yaml", [installer, config_map("c"), widget.clone()]);
+    let (result, ()) = tokio::join!(site.install(&chart), async {
+        site.until("the objects are applied", &config_map("c"), |_| true).await;
+        site.define("Widget").await;
+    });
+    result.unwrap();
+    site.until("the hook is applied", &widget, |_| true).await;
+}

@@ -273,7 +273,7 @@ async fn o30_the_namespace_of_the_release_is_not_part_of_it() {
 }
 
 #[tokio::test]
-async fn o31_webhooks_come_last_and_go_first() {
+async fn o31_webhooks_do_not_wait_for_workloads_and_go_first() {
     let site = Site::new().await;
     site.api.alone().await;
     let webhook = object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "w").set(
@@ -284,12 +284,11 @@ async fn o31_webhooks_come_last_and_go_first() {
             "rules": [{"apiGroups": ["none.example.com"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["nothings"]}],
         }]),
     );
-    let slow = deployment("d").note("devcluster.barbless.dev/after", "200ms");
-    let chart = chart().put("a.yaml", [webhook.clone(), slow, service("d")]);
+    let chart = chart().put("a.yaml", [webhook.clone(), deployment("d").run("hang"), service("d")]);
     let (result, ()) = tokio::join!(site.install(&chart), async {
         site.until("the webhook is there", &webhook, |_| true).await;
-        let deployment = site.get(&deployment("d")).await.unwrap();
-        assert_eq!(deployment["status"]["readyReplicas"], 1, "what serves it is ready before it is there");
+        assert_eq!(site.history().await, [(1, "pending-install")]);
+        site.scale(&deployment("d"), 0).await;
     });
     result.unwrap();
     assert_eq!(

@@ -39,7 +39,7 @@ const LOG_POLICY_ANNOTATION: &str = "helm.sh/hook-output-log-policy";
 
 /// Name of the Secret or ConfigMap of a revision.
 pub(super) fn secret_name(application: &ApplicationId, revision: u32) -> String {
-    format!("sh.helm.release.v1.{}.v{revision}", application.name())
+    format!("sh.helm.release.v1.{}.v{revision}", application.release_name())
 }
 
 /// The JSON of a new record.
@@ -51,7 +51,7 @@ pub(super) fn document(record: &Record) -> Map<String, Value> {
     let (name, version) = &record.package;
     let settings = if record.settings.is_object() { record.settings.clone() } else { json!({}) };
     let release = json!({
-        "name": record.application.name(),
+        "name": record.application.release_name(),
         "namespace": record.application.namespace(),
         "version": record.revision,
         "info": {"status": record.status},
@@ -152,7 +152,7 @@ fn log_policies(object: &Value) -> BTreeSet<String> {
 
 /// The Secret of a new record around its payload.
 pub(super) fn secret(record: &Record, target: &ObjectRef, payload: &str, now: Timestamp) -> Value {
-    let name = record.application.name();
+    let name = record.application.release_name();
     let mut secret = json!({
         "apiVersion": "v1", "kind": "Secret", "type": SECRET_TYPE,
         "metadata": {
@@ -207,7 +207,7 @@ pub(super) fn copied_from(application: &ApplicationId, holder: &Value) -> Option
     let document = unpack(holder).ok()?;
     let (name, namespace) = (Fields(&document).text("/name"), Fields(&document).text("/namespace"));
     let is_other = namespace != application.namespace() && dns_label("namespace", &namespace).is_ok();
-    (name == application.name() && is_other).then_some(namespace)
+    (name == application.release_name() && is_other).then_some(namespace)
 }
 
 /// The record in a Secret or ConfigMap.
@@ -218,7 +218,7 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
     let document = unpack(holder)?;
     let release = Fields(&document);
     let (name, namespace) = (release.text("/name"), release.text("/namespace"));
-    if name != application.name() || namespace != application.namespace() {
+    if name != application.release_name() || namespace != application.namespace() {
         return Err(format!("it belongs to release {namespace}.{name}"));
     }
     let revision =

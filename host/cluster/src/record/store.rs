@@ -103,7 +103,7 @@ pub(super) fn check_not_copied(application: &ApplicationId, stored: &[Stored]) -
     })))
 }
 
-/// Whether a record is that of the module with the name of this application, or the other way round: neither ours, nor
+/// Whether a record is that of another application or module with the same release name: neither ours, nor
 /// Helm's to take over.
 fn is_of_namesake(application: &ApplicationId, holder: &Value) -> bool {
     label(holder, INSTANCE_LABEL).is_some_and(|owner| owner != application.label())
@@ -131,7 +131,7 @@ pub(super) fn ours(application: &ApplicationId) -> String {
 
 /// Selects all records of this name.
 pub(super) fn anybodys(application: &ApplicationId) -> String {
-    format!("owner=helm,name={}", application.name())
+    format!("owner=helm,name={}", application.release_name())
 }
 
 pub(super) fn core_kind(kind: &str) -> Gvk {
@@ -411,7 +411,7 @@ impl Cluster {
         let object = secret_ref(&application, record.revision);
         let secret = self.get(&object).await?;
         let Some(secret) = secret.filter(|secret| {
-            label(secret, "name") == Some(application.name()) && !is_of_namesake(&application, secret)
+            label(secret, "name") == Some(application.release_name()) && !is_of_namesake(&application, secret)
         }) else {
             return Ok(RecordError::Occupied { application, object: Box::new(object) });
         };

@@ -18,6 +18,8 @@ const CLAIM: &str = "PersistentVolumeClaim";
 /// PVCs that own one Secret.
 const CLAIM_OWNERS_MAX: usize = 500;
 const SIGNATURE: &str = "packages.deckhouse.io/signature";
+/// The name of the application, if the release has another.
+const SAVED_BY: &str = "packages.deckhouse.io/saved-by";
 
 /// What outlives the records of a suspended release.
 #[derive(Clone, Serialize, Deserialize)]
@@ -76,9 +78,14 @@ fn owner_reference(owner: &Value, api_version: &Value, kind: &Value) -> Value {
 }
 
 /// The name has the prefix of release records, which no package may write.
-fn secret_ref(application: &ApplicationId) -> ObjectRef {
-    let name = format!("sh.helm.release.v1.{}.suspended", application.name());
+pub(super) fn secret_ref(application: &ApplicationId) -> ObjectRef {
+    let name = format!("sh.helm.release.v1.{}.suspended", application.release_name());
     ObjectRef { name, ..store::secret_ref(application, 0) }
+}
+
+/// The name of the application that saved the Secret of its release, if that is another one.
+pub(super) fn saved_by_other<'a>(application: &'a ApplicationId, secret: &'a Value) -> Option<&'a str> {
+    Some(annotation(secret, SAVED_BY).unwrap_or(application.release_name())).filter(|it| *it != application.name())
 }
 
 impl Cluster {
@@ -145,6 +152,10 @@ impl Cluster {
         }
     }
 
+    async fn own_state(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
+        Ok(self.get(&secret_ref(application)).await?.filter(|it| saved_by_other(application, it).is_none()))
+    }
+
     async fn remove_state_owners(&self, application: &ApplicationId) -> Result<(), Error> {
         match self.suspended_release(application).await?.filter(|it| !it.is_forged) {
             Some(release) => self.write_release_state(application, &release, &[]).await,
@@ -167,6 +178,9 @@ impl Cluster {
         if let Some(key) = self.record_key.get() {
             secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
         }
+        if application.release_name() != application.name() {
+            secret["metadata"]["annotations"][SAVED_BY] = application.name().into();
+        }
         if !owners.is_empty() {
             secret["metadata"]["ownerReferences"] = json!(owners);
         }
@@ -181,7 +195,7 @@ impl Cluster {
     /// If the API server refuses or does not answer, or the Secret is damaged.
     pub async fn suspended_release(&self, application: &ApplicationId) -> Result<Option<SuspendedRelease>, Error> {
         let target = secret_ref(application);
-        let Some(secret) = self.get(&target).await? else { return Ok(None) };
+        let Some(secret) = self.own_state(application).await? else { return Ok(None) };
         let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
         let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
         let is_left_behind =
@@ -209,7 +223,7 @@ impl Cluster {
         key: &RecordKey,
     ) -> Result<(), Error> {
         let target = secret_ref(application);
-        let Some(secret) = self.get(&target).await? else { return Ok(()) };
+        let Some(secret) = self.own_state(application).await? else { return Ok(()) };
         let patch = json!({"metadata": {"annotations": {SIGNATURE: key.sign(application, &secret["data"][KEY])}}});
         let resource = self.resolve(&target.gvk).await?;
         self.merge_in(&Target { resource: &resource, object: &target }, store::MANAGER, &patch).await.map(drop)

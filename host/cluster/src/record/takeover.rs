@@ -66,7 +66,7 @@ impl HelmMarks {
     /// Whether they are those of the release of this application.
     #[must_use]
     pub fn are_of(&self, application: &ApplicationId) -> bool {
-        self.release == application.name() && self.namespace == application.namespace()
+        self.release == application.release_name() && self.namespace == application.namespace()
     }
 }
 

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::conflict::{self, Settled};
+use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
     check_definition, is_permanent, stale, without_foreign_conversion,
@@ -113,6 +114,9 @@ impl Run<'_> {
         before: Option<&Value>,
     ) -> Result<Ended, ReleaseError> {
         if let Some(before) = before {
+            if is_create_only(object) {
+                return Ok(Ended { object: Some(before.clone()), ..Ended::of(Outcome::Unchanged) });
+            }
             check_definition(before, object)
                 .map_err(|source| ReleaseError::UnsafeDefinition { target: Box::new(target.clone()), source })?;
         }
@@ -211,6 +215,9 @@ impl Run<'_> {
                 if uid(live.as_ref()) != uid(checked.as_deref()) {
                     marked = with_creator(self.application(), target, object, live.as_ref());
                     if let Some(live) = &live {
+                        if is_create_only(object) {
+                            return Ok((Outcome::Unchanged, live.clone()));
+                        }
                         self.check_again(target, object, live)?;
                         let skips = Directives::of(object).resource_policies.contains(&ResourcePolicy::SkipUpdate);
                         if skips || changes_nothing(&marked, live, manager) {
@@ -297,7 +304,7 @@ impl Run<'_> {
     }
 
     /// What the cluster serves for an object whose definition may have been established a moment ago.
-    async fn served(&self, target: &ObjectRef) -> Result<Resource, ReleaseError> {
+    pub(super) async fn served(&self, target: &ObjectRef) -> Result<Resource, ReleaseError> {
         let until = tokio::time::Instant::now() + SERVED_WAIT;
         loop {
             match self.cluster.resolve(&target.gvk).await {

@@ -33,6 +33,12 @@ impl Run<'_> {
         if self.options.cancel.is_cancelled() {
             return Err(ReleaseError::Cancelled);
         }
+        // The gate admitted the hook for the scope that the plan assumed. The next plan knows the real one.
+        if (self.served(target).await?.scope == Scope::Cluster) != target.namespace.is_empty() {
+            let why = "its kind was not served when the release was planned, and has another scope than assumed; the next \
+                       attempt uses the right one";
+            return Err(ReleaseError::ObjectFailed { target: Box::new(target.clone()), why: why.to_owned() });
+        }
         let mut before = self.cluster.get(target).await?;
         if let Some(live) = &before {
             if let Some(owner) = foreign_owner(self.application(), target, live, false) {

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
 };
@@ -149,8 +150,12 @@ impl Run<'_> {
     pub(super) async fn owned_objects(&self, take_over: bool) -> Result<BTreeMap<ObjectRef, Value>, ReleaseError> {
         let plan = self.plan;
         let definitions = plan.definitions.iter().map(|it| &it.object);
-        let defined = defined_by(plan.objects().map(|it| &it.object).chain(definitions));
-        let hooks: Vec<_> = plan.all_hooks();
+        let mut defined = defined_by(plan.objects().map(|it| &it.object).chain(definitions));
+        let hooks: Vec<_> = plan.managed_hooks();
+        // The kind of a hook has to be served only when its turn comes.
+        defined.extend(hooks.iter().map(|it| (it.target.gvk.group.clone(), it.target.gvk.kind.clone())));
+        let left_alone: BTreeSet<&ObjectRef> =
+            plan.definitions.iter().filter(|it| is_create_only(&it.object)).map(|it| &it.target).collect();
         let objects = plan.objects().map(|it| (&it.target, must_be_ours(&it.target, &it.object)));
         let hooks = hooks.iter().map(|hook| (&hook.target, must_be_ours(&hook.target, &hook.object)));
         let definitions = plan.definitions.iter().map(|it| (&it.target, false));
@@ -166,7 +171,7 @@ impl Run<'_> {
         };
         let mut foreign: Vec<Foreign> = Vec::new();
         for (target, own) in targets {
-            let Some(object) = live.get(target) else { continue };
+            let Some(object) = live.get(target).filter(|_| !left_alone.contains(target)) else { continue };
             // Helm's marks are taken for ours where the operator has asked for that.
             let is_marked = || helm_marks(object).is_some_and(|marks| marks.are_of(self.application()));
             let of_helm = take_over && (hooks_of_helm.contains(&hook_identity(target)) || is_marked());

@@ -1,6 +1,8 @@
 //! What is known of kinds without asking a cluster: whose they are, what they give, where they live.
 
-use crate::identity::{ApplicationId, Gvk};
+use crate::election::scope::SCOPE_LEASE;
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::shard::Shard;
 
 pub(super) const CRD_GROUP: &str = "apiextensions.k8s.io";
 
@@ -14,7 +16,7 @@ pub(super) fn malformed(gvk: &Gvk) -> Option<&'static str> {
     }
 }
 
-/// Kinds that no grant reaches; with the reason.
+/// Kinds that no grant lets a hook reach; with the reason.
 pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'static str> {
     let is = |kind: &str| gvk.kind.eq_ignore_ascii_case(kind);
     match gvk.group.as_str() {
@@ -29,6 +31,31 @@ pub(super) fn forbidden(application: &ApplicationId, gvk: &Gvk) -> Option<&'stat
         "policy" if is("Eviction") => Some("an Eviction can only be created, and only by a hook"),
         _ => None,
     }
+}
+
+/// The same for the objects of templates, which may also be CRDs and Leases. The names of the operator's Leases are reserved in
+/// every namespace, because operators find each other by them.
+pub(super) fn unrenderable(application: &ApplicationId, target: &ObjectRef) -> Option<&'static str> {
+    let ObjectRef { gvk, name, .. } = target;
+    if is_lease(gvk) {
+        let is_reserved = name == "barbless" || name == SCOPE_LEASE || Shard::index_of(name).is_some();
+        return is_reserved.then_some("the name is that of a Lease of the operator");
+    }
+    forbidden(application, gvk).filter(|_| gvk.group != CRD_GROUP)
+}
+
+fn is_lease(gvk: &Gvk) -> bool {
+    gvk.group == "coordination.k8s.io" && gvk.kind == "Lease"
+}
+
+/// The kind in the permission for a ServiceAccount token Secret.
+pub(super) fn token_request() -> Gvk {
+    Gvk { group: "authentication.k8s.io".to_owned(), version: "v1".to_owned(), kind: "TokenRequest".to_owned() }
+}
+
+/// Whether the kind needs a permission that names it, even in the application's own namespace.
+pub(super) fn must_be_named(gvk: &Gvk) -> bool {
+    gives_rights(gvk) || is_lease(gvk)
 }
 
 /// Why no grant allows reading a kind, or its object of this name. A module gets the settings of its ModuleConfig anyway.
@@ -65,7 +92,11 @@ pub(super) fn is_host_domain(domain: &str) -> bool {
 pub(super) fn gives_rights(gvk: &Gvk) -> bool {
     matches!(
         gvk.group.as_str(),
-        "rbac.authorization.k8s.io" | "certificates.k8s.io" | "admissionregistration.k8s.io" | "apiregistration.k8s.io"
+        "rbac.authorization.k8s.io"
+            | "authentication.k8s.io"
+            | "certificates.k8s.io"
+            | "admissionregistration.k8s.io"
+            | "apiregistration.k8s.io"
     )
 }
 
@@ -90,7 +121,7 @@ pub(super) fn is_cluster_scoped(gvk: &Gvk) -> bool {
 }
 
 /// Whether Kubernetes itself serves the group. Others that end in `k8s.io`, such as the Gateway API, are CRDs.
-pub(super) fn is_built_in(gvk: &Gvk) -> bool {
+pub(crate) fn is_built_in(gvk: &Gvk) -> bool {
     const GROUPS: &str = "admissionregistration apiextensions apiregistration authentication authorization certificates \
         coordination discovery events flowcontrol.apiserver internal.apiserver networking node rbac.authorization \
         resource scheduling storage storagemigration";

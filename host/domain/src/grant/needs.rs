@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reach::{Place, Wanted};
+use super::token::TokenSecret;
 use super::{Grant, Permission, Request, Scope, Verb, kinds, verbs_of};
 use crate::event::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
@@ -30,12 +31,23 @@ impl MissingPermission {
     pub fn of_rendered(application: &ApplicationId, grant: &Grant, target: &ObjectRef, source: &str) -> Option<Self> {
         let is_local = target.namespace == application.namespace();
         let reason = match target.namespace.as_str() {
-            _ if is_local && !kinds::gives_rights(&target.gvk) => return None,
+            _ if is_local && !kinds::must_be_named(&target.gvk) => return None,
             "" => Code::ClusterScopeNotGranted.as_str(),
             _ if is_local || application.is_module() => Code::NotGranted.as_str(),
             _ => Code::ForeignNamespace.as_str(),
         };
         Self::of(&Wanted::apply(application, target), grant, source).map(|it| Self { reason, ..it })
+    }
+
+    /// What a rendered Secret lacks for the ServiceAccount token that it requests.
+    pub(crate) fn of_token(
+        application: &ApplicationId,
+        grant: &Grant,
+        target: &ObjectRef,
+        object: &serde_json::Value,
+        source: &str,
+    ) -> Option<Self> {
+        Self::of(&TokenSecret::of(target, object)?.wanted(application), grant, &format!("{source}: {target}"))
     }
 
     /// What a binding, `lookup` or operation lacks. [`super::allows`] may deny it even with these permissions.

@@ -14,6 +14,7 @@ use self::classes::Class;
 use self::references::{CLAIM, References, v1};
 use super::needs::{MissingPermission, consolidate, flow_mapping};
 use super::reach::{Place, Wanted};
+use super::token::TokenSecret;
 use super::{Grant, INSTANCE_LABEL, Permission, Verb, kinds, matches_glob, other_owner};
 use crate::event::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
@@ -171,9 +172,10 @@ pub fn needs_of(target: &ObjectRef, object: &Value) -> BTreeSet<Need> {
         None if !kinds::is_built_in(&target.gvk) => Some(Need::CustomResource(target.clone())),
         // The grant checks these itself, whatever the enforcement.
         Some(Class::Forbidden) => None,
-        _ if target.namespace.is_empty() || kinds::gives_rights(&target.gvk) => None,
+        _ if target.namespace.is_empty() || kinds::must_be_named(&target.gvk) => None,
         Some(Class::Permission) | None => Some(Rule::Kind(target.clone()).into()),
     });
+    needs.extend(TokenSecret::of(target, object).map(|it| Need::Use(it.account)));
     if Directives::of(object).ownership == Ownership::Anyone {
         needs.insert(Need::Overwrite(target.clone()));
     }
@@ -337,8 +339,9 @@ impl Policy {
             let wanted = Wanted { verb, ..Wanted::apply(application, target) };
             // The same permission has to serve every instance of the package.
             let name = wanted.name.unwrap_or_default();
-            let pattern =
-                if application.is_module() { name.to_owned() } else { name.replacen(application.name(), "*", 1) };
+            let release = application.release_name();
+            let instance = if name.contains(release) { release } else { application.name() };
+            let pattern = if application.is_module() { name.to_owned() } else { name.replacen(instance, "*", 1) };
             Permission { names: Some(vec![pattern]), ..wanted.permission(grant) }
         };
         let unless_granted = |wanted: Wanted<'_>, denied_by, what: String, remedy: &str| {

@@ -59,7 +59,7 @@ impl<'a> Wanted<'a> {
 
     pub(super) fn has_kind(&self, line: &Permission) -> bool {
         let reads_crds = self.verb == Verb::Watch && self.gvk.group == kinds::CRD_GROUP;
-        let wildcard = !kinds::gives_rights(self.gvk) && !reads_crds;
+        let wildcard = !kinds::must_be_named(self.gvk) && !reads_crds;
         let listed =
             |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
         line.verbs.contains(&self.verb)

@@ -605,7 +605,7 @@ fn templates_do_not_hand_on_the_rights_of_the_host() {
     assert_eq!(reason(object("v1", "Secret", json!({"type": "Opaque"}))), "allowed");
     assert_eq!(reason(object("v1", "ServiceAccount", json!({}))), "allowed");
     assert_eq!(reason(object("rbac.authorization.k8s.io/v1", "RoleBinding", json!({}))), "NotGranted");
-    assert_eq!(reason(object("coordination.k8s.io/v1", "Lease", json!({}))), "HostObject");
+    assert_eq!(reason(object("coordination.k8s.io/v1", "Lease", json!({}))), "NotGranted");
     assert_eq!(reason(object("v1", "Secret", json!({"type": "kubernetes.io/service-account-token"}))), "Credentials");
     let named = Permission {
         api_groups: vec!["rbac.authorization.k8s.io".into()],
@@ -679,4 +679,28 @@ fn a_module_can_read_its_own_module_config_and_no_other() {
         let watch = Request::Watch { gvk: &gvk, names: &owned, namespaces: &[], scope: Scope::Cluster };
         assert_eq!([read, watch].map(|it| allows(id, grant, it) == Decision::Allow), [expected; 2], "{id} {names:?}");
     }
+}
+
+#[test]
+fn leases_and_tokens_need_a_permission_that_names_them_and_never_reach_the_operator() {
+    let verdict = |permissions: Value, api_version: &str, kind: &str, name: &str| {
+        let target = ObjectRef { gvk: gvk(api_version, kind), namespace: "demo".into(), name: name.into() };
+        let annotations = json!({"kubernetes.io/service-account.name": name});
+        let object = json!({"type": "kubernetes.io/service-account-token", "metadata": {"annotations": annotations}});
+        let grant = Grant::with(serde_json::from_value(permissions).unwrap());
+        allows_rendered(&app(), &grant, &target, &object).into_result().err().map(|it| it.reason).unwrap_or_default()
+    };
+    let line = |group: &str, kind: &str| json!([{"apiGroups": [group], "kinds": [kind], "verbs": ["apply", "create"]}]);
+    let lease = |permissions, name| verdict(permissions, "coordination.k8s.io/v1", "Lease", name);
+    let named = || line("coordination.k8s.io", "Lease");
+    assert_eq!([lease(line("*", "*"), "x"), lease(named(), "x")], ["NotGranted", ""]);
+    for name in ["barbless", "barbless-scope", "barbless-shard-3"] {
+        assert_eq!(lease(named(), name), "HostObject");
+    }
+    let token = |permissions, account| verdict(permissions, "v1", "Secret", account);
+    let named = || line("authentication.k8s.io", "TokenRequest");
+    assert_eq!(
+        [token(line("*", "*"), "x"), token(named(), "x"), token(named(), "barbless")],
+        ["NotGranted", "", "Credentials"]
+    );
 }

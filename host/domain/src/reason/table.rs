@@ -415,8 +415,8 @@ reasons! {
             "A rendered object is cluster-scoped, and the grant does not allow its kind cluster-wide.")
             .fix("Grant the kind with `cluster: true`, or remove the object."),
         Credentials(Denied,
-            "The Secret would be a cluster credential: a ServiceAccount token or a bootstrap token.")
-            .fix("Use a projected volume for ServiceAccount tokens."),
+            "The Secret would be a cluster credential that no grant allows, such as a token of the operator.")
+            .fix("Render token Secrets in templates, and only for a ServiceAccount of the package."),
         ForeignNamespace(Denied, "The package refers to a namespace that it may not use.")
             .fix("Leave the namespace out."),
         ForeignObject(Denied, "The object belongs to another application or module."),
@@ -505,7 +505,7 @@ reasons! {
         AdoptionBlocked(Failed, "A Helm release cannot be adopted without changing its objects, or its records are missing.")
             .fix("Use the chart version and values that Helm installed."),
         ApplyTimedOut(Failed, "The objects of the release did not become ready in time.")
-            .fix("Check the events and logs of the objects in the message."),
+            .fix("Check the events and logs of the objects in the message, or raise `spec.release.timeout`."),
         ApprovalRequired(Failed, "A deletion that could lose data is waiting for approval.")
             .fix("Review it with `barbless why`, then run `barbless approve`."),
         BadFieldConflicts(Failed, "The `packages.deckhouse.io/field-conflicts` annotation is invalid."),
@@ -527,8 +527,8 @@ reasons! {
         ImmutableField(Failed, "The release changes an immutable field of an object.")
             .fix("Rename the object, or annotate it with `werf.io/delete-policy: before-creation-if-immutable`."),
         InvalidReleaseName(Failed,
-            "The release name contains a dot, and a template uses it where dots are not allowed.")
-            .fix("Set `releaseName: instance` in `package.yaml`."),
+            "The release name contains a dot, and a template uses it where dots are not allowed; or it was changed.")
+            .fix("Set `releaseName: instance` in `package.yaml`, or create the Application with `spec.release.name`."),
         NamespaceTerminating(Failed,
             "A step of the removal was skipped or failed because the namespace is terminating."),
         NoRelease(Failed, "There is no release to upgrade, roll back or remove."),
@@ -546,6 +546,8 @@ reasons! {
         ReleaseNameOccupied(Failed,
             "An object has the name of a release record but is not one of this application.")
             .fix("Delete the object, or restore its labels."),
+        ReleaseOfApplication(Failed, "Another Application of the namespace has a release with this name.")
+            .fix("Create the Application with another `spec.release.name`."),
         ReleaseOfHelm(Failed, "A Helm release with this name exists.")
             .fix("Annotate the Application with `packages.deckhouse.io/take-over: \"true\"`, or use another name."),
         ReleaseOfOtherNamespace(Failed, "The release records were copied from another namespace.")

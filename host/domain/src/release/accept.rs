@@ -6,6 +6,9 @@ use serde_json::{Map, Value};
 
 use super::directives::{Directives, Ownership, Phase};
 use super::helm::{HOOK_ANNOTATION, HookMark, hook_mark, sort_hooks};
+use super::nulls::{drop_nulls, fill_empty_values};
+use super::order::install_rank;
+use super::spec::{CRD_POLICY_ANNOTATION, CrdPolicy, PlanOptions};
 use super::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, HERITAGE, HERITAGE_LABEL, HelmHook, HookEvent, MAINTENANCE_LABEL,
     MODULE_LABEL, OBJECTS_MAX, PlanInput, Problem, Refused, ReleaseObject, Rendered,
@@ -18,7 +21,7 @@ use crate::reason::Code;
 
 /// Rendered objects, sorted by what becomes of them.
 pub(super) struct Accepted {
-    /// Definitions of kinds that come before everything and stay for ever.
+    /// The objects of `crds/`: first the CRDs, then the others in order of installation.
     pub(super) definitions: Vec<ReleaseObject>,
     /// What belongs to the release.
     pub(super) objects: Vec<(ReleaseObject, Directives)>,
@@ -33,6 +36,7 @@ pub(super) struct Accepted {
 /// Sorts rendered objects, or says everything that is wrong with them.
 pub(super) fn accept(
     input: &mut PlanInput<'_>,
+    options: PlanOptions,
     scope_of: &dyn Fn(&Gvk) -> Option<Scope>,
     outside_allowed: &dyn Fn(&ObjectRef) -> bool,
 ) -> Result<Accepted, Refused> {
@@ -50,8 +54,15 @@ pub(super) fn accept(
         return Err(Refused { problems });
     }
     let defined = defined_kinds(rendered.iter().chain(&definitions));
-    let mut judge =
-        Judge { input, scope_of, outside_allowed, defined: &defined, in_crds: BTreeMap::new(), notes: Vec::new() };
+    let mut judge = Judge {
+        input,
+        options,
+        scope_of,
+        outside_allowed,
+        defined: &defined,
+        in_crds: BTreeMap::new(),
+        notes: Vec::new(),
+    };
     let mut accepted = Accepted {
         definitions: Vec::new(),
         objects: Vec::new(),
@@ -68,7 +79,7 @@ pub(super) fn accept(
     judge.in_crds = accepted.definitions.iter().map(|it| (key_of(&it.target), it.source.clone())).collect();
     let mut hooks = Vec::new();
     for one in rendered {
-        match judge.object(one, &mut problems) {
+        match judge.rendered(one, &mut problems) {
             Some(Judged::Object(object, directives)) => accepted.objects.push((object, directives)),
             Some(Judged::Hook(hook, directives)) => {
                 hooks.push(hook.clone());
@@ -88,6 +99,7 @@ pub(super) fn accept(
     }
     let notes = &mut accepted.notes;
     keep_last(&mut accepted.definitions, notes, |it| (&it.target, &it.source, ()));
+    accepted.definitions.sort_by_key(|it| (!it.target.gvk.is_definition(), install_rank(&it.target.gvk.kind)));
     keep_last(&mut accepted.objects, notes, |(it, _)| (&it.target, &it.source, ()));
     keep_last(&mut hooks, notes, |it| (&it.target, &it.source, (it.events.clone(), it.weight)));
     for hook in hooks {
@@ -127,34 +139,71 @@ enum Judged {
     LeftOut(String),
 }
 
+/// When a rendered object is applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Usage {
+    /// With the objects of the release, or from `crds/`. Its kind must be known beforehand.
+    Object,
+    /// Only as a Helm hook. An earlier step may install the CRD of its kind.
+    Hook,
+    /// Never: it is a test, or a hook of an unknown event.
+    Unused,
+}
+
+impl Usage {
+    fn of(object: &Value) -> Self {
+        let directives = Directives::of(object);
+        match hook_mark(object, &directives) {
+            _ if directives.deploy_on.iter().any(|(_, phase)| *phase == Phase::Main) => Self::Object,
+            HookMark::None => Self::Object,
+            HookMark::Hook { events, .. } if events.iter().any(|it| *it != HookEvent::Test) => Self::Hook,
+            HookMark::Hook { .. } | HookMark::Unknown(_) => Self::Unused,
+        }
+    }
+}
+
+/// Internal. The likely scope of a kind that is not served yet, by naming convention: `ClusterIssuer`, `GatewayClass`. The
+/// executor checks it before it writes.
+#[must_use]
+pub fn assumed_scope(gvk: &Gvk) -> Scope {
+    let has_prefix = gvk.kind.strip_prefix("Cluster").is_some_and(|rest| !rest.is_empty());
+    if has_prefix || gvk.kind.ends_with("Class") { Scope::Cluster } else { Scope::Namespaced }
+}
+
 struct Judge<'a> {
     input: &'a PlanInput<'a>,
+    options: PlanOptions,
     scope_of: &'a dyn Fn(&Gvk) -> Option<Scope>,
     outside_allowed: &'a dyn Fn(&ObjectRef) -> bool,
     defined: &'a BTreeMap<(String, String), Scope>,
-    /// The file of each CRD in `crds/`.
+    /// The file of each object in `crds/`.
     in_crds: BTreeMap<(String, String, String, String), String>,
     notes: Vec<String>,
 }
 
 impl Judge<'_> {
-    /// A definition of `crds/`: it is not the release's and never goes. Applications share theirs; that of a module is marked as
-    /// its own.
-    fn definition(&self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
-        drop_nulls(&mut object);
-        let target = self.target(&mut object, &source)?;
-        if !target.gvk.is_definition() {
-            return Err(Problem {
-                reason: Code::BadManifest.as_str().to_owned(),
-                source_file: source,
-                what: target.to_string(),
-                why: "only a CustomResourceDefinition may be in crds/".to_owned(),
-                hint: "move the object to templates/".to_owned(),
-            });
+    fn resolve_nulls(&self, object: &mut Value) {
+        if !self.options.drops_empty_values {
+            fill_empty_values(object);
         }
-        let placed = place(&mut object, &target).and_then(|()| match self.input.application.is_module() {
-            true => stamp(&mut object, &target, self.input, false),
-            false => Ok(()),
+        drop_nulls(object);
+    }
+
+    /// An object of `crds/`: it is not the release's and never goes. Applications share theirs; that of a module is marked as
+    /// its own. Anything but a CRD is only created, because an existing one may belong to anybody.
+    fn definition(&self, Rendered { mut object, source }: Rendered) -> Result<ReleaseObject, Problem> {
+        self.resolve_nulls(&mut object);
+        let target = self.target(&mut object, &source, Usage::Object)?;
+        let policy = if target.gvk.is_definition() { self.options.crds } else { Some(CrdPolicy::Create) };
+        let placed = place(&mut object, &target).and_then(|()| {
+            if let Some(policy) = policy {
+                let annotations = text_map(metadata_of(&mut object)?, "annotations")?;
+                annotations.insert(CRD_POLICY_ANNOTATION.to_owned(), serde_json::json!(policy));
+            }
+            match self.input.application.is_module() {
+                true => stamp(&mut object, &target, self.input, false),
+                false => Ok(()),
+            }
         });
         placed.map_err(|why| Problem {
             reason: Code::BadManifest.as_str().to_owned(),
@@ -166,10 +215,25 @@ impl Judge<'_> {
         Ok(ReleaseObject { target, object, source })
     }
 
-    /// An object of a template; nothing if it has problems, which are then told.
-    fn object(&mut self, Rendered { mut object, source }: Rendered, problems: &mut Vec<Problem>) -> Option<Judged> {
-        drop_nulls(&mut object);
-        let target = match self.target(&mut object, &source) {
+    /// An object of a template; nothing if it has problems, which are then told. One that is never applied is left out instead.
+    fn rendered(&mut self, mut rendered: Rendered, problems: &mut Vec<Problem>) -> Option<Judged> {
+        self.resolve_nulls(&mut rendered.object);
+        let (usage, mut found) = (Usage::of(&rendered.object), Vec::new());
+        let judged = self.object(rendered, usage, &mut found);
+        if let Some(Problem { source_file, what, why, .. }) = found.first().filter(|_| usage == Usage::Unused) {
+            return Some(Judged::LeftOut(format!("{what} in {source_file} is skipped: {why}")));
+        }
+        problems.append(&mut found);
+        judged
+    }
+
+    fn object(
+        &mut self,
+        Rendered { mut object, source }: Rendered,
+        usage: Usage,
+        problems: &mut Vec<Problem>,
+    ) -> Option<Judged> {
+        let target = match self.target(&mut object, &source, usage) {
             Ok(target) => target,
             Err(problem) => {
                 problems.push(problem);
@@ -219,7 +283,7 @@ impl Judge<'_> {
     }
 
     /// The reference of an object, if the release may have it. Sets the namespace of the reference.
-    fn target(&self, object: &mut Value, source: &str) -> Result<ObjectRef, Problem> {
+    fn target(&self, object: &mut Value, source: &str, usage: Usage) -> Result<ObjectRef, Problem> {
         let problem = |reason: &str, what: String, why: String, hint: &str| Problem {
             reason: reason.to_owned(),
             source_file: source.to_owned(),
@@ -249,7 +313,9 @@ impl Judge<'_> {
         }
         let kind = (target.gvk.group.clone(), target.gvk.kind.clone());
         // The cluster first: a definition that calls Namespace a namespaced kind must not get it past the grant.
-        let Some(scope) = (self.scope_of)(&target.gvk).or_else(|| self.defined.get(&kind).copied()) else {
+        let known = (self.scope_of)(&target.gvk).or_else(|| self.defined.get(&kind).copied());
+        let is_allowed = |target: &ObjectRef| usage == Usage::Unused || (self.outside_allowed)(target);
+        let Some(scope) = known.or_else(|| (usage != Usage::Object).then(|| assumed_scope(&target.gvk))) else {
             let why = format!("the cluster does not serve {}", target.gvk);
             let hint = "install the CRD first, or add it to the package";
             return Err(problem(Code::KindNotServed.as_str(), target.to_string(), why, hint));
@@ -266,7 +332,7 @@ impl Judge<'_> {
                         why,
                         "use at most 63 lower-case letters, digits and '-'",
                     ));
-                } else if !application.may_enter(&target.namespace) && !(self.outside_allowed)(&target) {
+                } else if !application.may_enter(&target.namespace) && !is_allowed(&target) {
                     let own = application.namespace();
                     let why = format!("an application may only have objects in its namespace '{own}'");
                     return Err(problem(
@@ -280,7 +346,7 @@ impl Judge<'_> {
             Scope::Cluster => {
                 // Charts often write the namespace everywhere; the API server would refuse it here.
                 target.namespace.clear();
-                if !(self.outside_allowed)(&target) {
+                if !is_allowed(&target) {
                     let kind = &target.gvk.kind;
                     let hint = format!("grant the package '{kind}' cluster-wide, or remove the object");
                     let why = "the kind is cluster-scoped".to_owned();
@@ -290,7 +356,7 @@ impl Judge<'_> {
         }
         if let Some(first) = self.in_crds.get(&key_of(&target)) {
             let why = format!("the object is also in {first}");
-            let hint = "keep the CRD either in crds/ or in templates/";
+            let hint = "keep the object either in crds/ or in templates/";
             return Err(problem(Code::DuplicateObject.as_str(), target.to_string(), why, hint));
         }
         Ok(target)
@@ -422,18 +488,6 @@ fn defined_kinds<'a>(rendered: impl IntoIterator<Item = &'a Rendered>) -> BTreeM
         .collect()
 }
 
-/// Removes map entries that are null: a chart writes them for "not set", while server-side apply would own them.
-fn drop_nulls(value: &mut Value) {
-    match value {
-        Value::Object(map) => {
-            map.retain(|_, entry| !entry.is_null());
-            map.values_mut().for_each(drop_nulls);
-        }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
-        _ => {}
-    }
-}
-
 /// The labels or annotations of an object, which must be text.
 fn text_map<'a>(metadata: &'a mut Map<String, Value>, field: &str) -> Result<&'a mut Map<String, Value>, String> {
     let entry = metadata.entry(field).or_insert_with(|| Value::Object(Map::new()));
@@ -461,9 +515,12 @@ fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
     } else {
         metadata.insert("namespace".to_owned(), target.namespace.clone().into());
     }
-    for (field, mark) in
-        [("labels", INSTANCE_LABEL), ("annotations", APPLICATION_ANNOTATION), ("annotations", CREATOR_ANNOTATION)]
-    {
+    for (field, mark) in [
+        ("labels", INSTANCE_LABEL),
+        ("annotations", APPLICATION_ANNOTATION),
+        ("annotations", CREATOR_ANNOTATION),
+        ("annotations", CRD_POLICY_ANNOTATION),
+    ] {
         if metadata.contains_key(field) {
             text_map(metadata, field)?.retain(|name, _| name != mark);
         }

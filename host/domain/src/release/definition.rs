@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::spec::CrdPolicy;
+
 /// Why a definition of a kind is not upgraded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
@@ -15,12 +17,14 @@ impl UnsafeDefinition {
     /// What an operator can do.
     #[must_use]
     pub fn hint(&self) -> &'static str {
-        "migrate the stored objects and upgrade the CRD manually; the release does not do this automatically"
+        "migrate the stored objects and upgrade the CRD manually; for a CRD in crds/ of an Application, spec.release.crds \
+         can leave it alone (Create) or let it stop serving a version (Replace)"
     }
 }
 
 /// Whether `new` may take the place of the live definition `old`: group, names and scope stay, every version that
-/// objects are stored in stays defined, and every version that is served now stays served.
+/// objects are stored in stays defined, and every version that is served now stays served, unless `spec.release.crds`
+/// is `Replace`.
 ///
 /// # Errors
 /// What would make objects unreachable.
@@ -53,8 +57,10 @@ pub fn check_definition(old: &Value, new: &Value) -> Result<(), UnsafeDefinition
     }
     let served = versions(new, true);
     match versions(old, true).into_iter().find(|version| !served.contains(version)) {
-        Some(version) => refused(format!("version {version} would no longer be served, and others may use it")),
-        None => Ok(()),
+        Some(version) if CrdPolicy::of(new) != Some(CrdPolicy::Replace) => {
+            refused(format!("version {version} would no longer be served, and others may use it"))
+        }
+        _ => Ok(()),
     }
 }
 

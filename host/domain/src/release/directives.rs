@@ -247,13 +247,14 @@ impl Directives {
         let mut bad = Vec::new();
         let annotations = object.pointer("/metadata/annotations").and_then(Value::as_object);
         for (name, value) in annotations.into_iter().flatten() {
-            let Some(text) = value.as_str() else { continue };
+            // A template renders an unset value as an empty annotation.
+            let Some(text) = value.as_str().filter(|it| !it.is_empty()) else { continue };
             if let Err((why, hint)) = directives.take(name, text.trim()) {
                 bad.push(BadAnnotation { name: name.clone(), why, hint: hint.to_owned() });
             }
         }
         let namespaces = annotations.into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
-        for (name, value) in namespaces {
+        for (name, value) in namespaces.filter(|(_, value)| !value.is_empty()) {
             let id = EXTERNAL_NAMESPACE.iter().find_map(|suffix| name.strip_suffix(suffix));
             let Some(id) = id.filter(|id| !id.is_empty()) else { continue };
             let resource = format!("{id}{EXTERNAL_RESOURCE}");

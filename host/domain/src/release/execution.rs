@@ -266,7 +266,7 @@ impl<'a> Execution<'a> {
             Work::Ready { object } => {
                 let directives = self.plan.objects.get(object).map(|object| Directives::of(&object.object));
                 // What nobody waits for cannot fail the release either.
-                directives.is_some_and(|it| it.tolerate_failure || it.non_blocking)
+                !step.blocking || directives.is_some_and(|it| it.tolerate_failure)
             }
             _ => false,
         }

@@ -2,7 +2,7 @@
 //!
 //! Everything that an operation does to the cluster is a step; a step begins when all steps that it comes after have
 //! ended. So a plan can be printed, carried out as fast as it may be, and reported while it is carried out. The order is
-//! Helm's, parts of it made stricter: definitions, hooks before, foundations, definitions, workloads, webhooks, custom
+//! Helm's, parts of it made stricter: definitions, hooks before, foundations, definitions, workloads and webhooks, custom
 //! resources, removals, hooks after. Inside of a part one kind follows the other, and objects of one kind go together.
 
 use std::cmp::Reverse;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::directives::{Dependency, DependencyState, Directives, External};
 use super::helm::{DeletePolicy, HelmHook, HookEvent};
-use super::order::{Part, install_rank, remove_rank};
+use super::order::{LateKinds, Part, install_rank, remove_rank};
 use super::{InventoryItem, ReleaseObject};
 use crate::identity::ObjectRef;
 use crate::operation::Propagation;
@@ -127,6 +127,8 @@ pub(super) struct Cycle(pub(super) Vec<Work>);
 #[derive(Default)]
 pub(super) struct Graph {
     steps: Vec<Step>,
+    /// `spec.release.wait` is false: only CRDs, hooks and what an annotation asks for are waited for.
+    skips_waiting: bool,
     /// What a reader should know.
     pub(super) notes: Vec<String>,
 }
@@ -140,6 +142,16 @@ struct OfObject {
 }
 
 impl Graph {
+    pub(super) fn new(skips_waiting: bool) -> Self {
+        Self { skips_waiting, ..Self::default() }
+    }
+
+    fn set_blocking(&mut self, step: StepId, blocking: bool) {
+        if let Some(step) = self.steps.get_mut(step.index()) {
+            step.blocking = blocking;
+        }
+    }
+
     fn push(&mut self, work: Work, after: &[StepId]) -> StepId {
         let id = StepId(u32::try_from(self.steps.len()).unwrap_or(u32::MAX));
         self.steps.push(Step { id, work, after: after.to_vec(), blocking: true });
@@ -162,15 +174,17 @@ impl Graph {
         vec![self.push(Work::Stage { name: name.to_owned() }, &after)]
     }
 
-    /// Definitions of `crds/`, all at once.
-    pub(super) fn definitions(&mut self, count: usize, gate: Vec<StepId>) -> Vec<StepId> {
-        let served: Vec<StepId> = (0..count)
+    /// The objects of `crds/`: the CRDs, which come first, all at once, and then the others one by one.
+    pub(super) fn definitions(&mut self, objects: &[ReleaseObject]) -> Vec<StepId> {
+        let crds = objects.iter().take_while(|it| it.target.gvk.is_definition()).count();
+        let served: Vec<StepId> = (0..crds)
             .map(|definition| {
-                let define = self.push(Work::Define { definition }, &gate);
+                let define = self.push(Work::Define { definition }, &[]);
                 self.push(Work::Defined { definition }, &[define])
             })
             .collect();
-        if served.is_empty() { gate } else { self.join("definitions", served) }
+        let gate = self.join("definitions", served);
+        (crds..objects.len()).fold(gate, |gate, definition| vec![self.push(Work::Define { definition }, &gate)])
     }
 
     /// The hooks of an event: strictly one after the other; when all have succeeded, those that want to go then are
@@ -195,11 +209,11 @@ impl Graph {
         &mut self,
         before: Option<(HookEvent, &[HelmHook])>,
         objects: &[(ReleaseObject, Directives)],
-        defined: &BTreeSet<(String, String)>,
+        late: &LateKinds,
         gate: Vec<StepId>,
     ) -> Vec<StepId> {
         let lowest = objects.iter().filter_map(|(_, directives)| directives.weight).min().unwrap_or(0).min(0);
-        let groups: Vec<Group> = objects.iter().map(|(object, it)| Group::of(object, it, defined, lowest)).collect();
+        let groups: Vec<Group> = objects.iter().map(|(object, it)| Group::of(object, it, late, lowest)).collect();
         let mut of_object: BTreeMap<usize, OfObject> = BTreeMap::new();
         let mut gate = gate;
         let mut stages: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
@@ -301,10 +315,12 @@ impl Graph {
         }
         let apply = self.push(Work::Apply { object: index }, &after);
         let ready = self.push(Work::Ready { object: index }, &[apply]);
-        let blocking = !directives.is_some_and(|it| it.non_blocking);
-        if let Some(step) = self.steps.last_mut() {
-            step.blocking = blocking;
-        }
+        let blocking = objects.get(index).is_none_or(|(object, it)| {
+            let is_needed =
+                object.target.gvk.is_definition() || it.delete_policies.contains(&DeletePolicy::HookSucceeded);
+            !it.non_blocking && (is_needed || !self.skips_waiting)
+        });
+        self.set_blocking(ready, blocking);
         if blocking {
             pending.push(ready);
         }
@@ -322,7 +338,7 @@ impl Graph {
         let Some(own) = of_object.get(&index).copied() else { return };
         for dependency in dependencies {
             let mut found = false;
-            for (other, (candidate, _)) in objects.iter().enumerate() {
+            for (other, (candidate, directives)) in objects.iter().enumerate() {
                 let Some(steps) = of_object.get(&other).filter(|_| dependency.matches(&candidate.target)) else {
                     continue;
                 };
@@ -336,6 +352,9 @@ impl Graph {
                 } else {
                     let ready = dependency.state == DependencyState::Ready;
                     self.add_edge(own.apply, if ready { steps.ready } else { steps.apply });
+                    if ready && !directives.non_blocking {
+                        self.set_blocking(steps.ready, true);
+                    }
                 }
             }
             if !found {
@@ -378,6 +397,10 @@ impl Graph {
                 }
                 gone.into_iter().for_each(|gone| self.add_edge(delete, gone));
             }
+        }
+        if self.skips_waiting && !going.is_empty() {
+            going.values().for_each(|(_, gone)| self.set_blocking(*gone, false));
+            return self.join("objects deleted", going.into_values().map(|(delete, _)| delete).collect());
         }
         let mut all_gone: Vec<StepId> = going.into_values().map(|(_, gone)| gone).collect();
         all_gone.sort_unstable();
@@ -444,30 +467,29 @@ impl Graph {
 struct Group {
     stage: usize,
     weight: i32,
+    /// [`Part::Admission`] counts as [`Part::Workloads`], because they become ready together.
     part: Part,
+    /// It is applied after the other objects of its group, so that it intercepts none of them.
+    is_admission: bool,
 }
 
 impl Group {
-    fn of(object: &ReleaseObject, directives: &Directives, defined: &BTreeSet<(String, String)>, lowest: i32) -> Self {
+    fn of(object: &ReleaseObject, directives: &Directives, late: &LateKinds, lowest: i32) -> Self {
         let gvk = &object.target.gvk;
-        let part = Part::of(gvk, defined.contains(&(gvk.group.clone(), gvk.kind.clone())));
+        let part = Part::of(gvk, late.contains(gvk));
         // Namespaces and definitions come with the first weight: everything else may need them.
         let first = part == Part::Definitions || gvk.kind == "Namespace";
         let weight = if first { lowest } else { directives.weight.unwrap_or(0) };
-        let stage = match part {
-            Part::Foundation | Part::Definitions | Part::Workloads => 0,
-            Part::Admission => 1,
-            Part::Custom => 2,
-        };
-        Self { stage, weight, part }
+        let is_admission = part == Part::Admission;
+        let part = if is_admission { Part::Workloads } else { part };
+        Self { stage: usize::from(part == Part::Custom), weight, part, is_admission }
     }
 
     fn name(&self) -> String {
         let part = match self.part {
             Part::Foundation => "foundations",
             Part::Definitions => "definitions",
-            Part::Workloads => "workloads",
-            Part::Admission => "webhooks and APIs",
+            Part::Workloads | Part::Admission => "workloads",
             Part::Custom => "custom resources",
         };
         if self.weight == 0 { part.to_owned() } else { format!("{part} of weight {}", self.weight) }
@@ -475,12 +497,12 @@ impl Group {
 }
 
 /// Puts objects into the order of installation: stage, weight, part, kind; inside a kind as rendered.
-pub(super) fn sort_for_install(objects: &mut [(ReleaseObject, Directives)], defined: &BTreeSet<(String, String)>) {
+pub(super) fn sort_for_install(objects: &mut [(ReleaseObject, Directives)], late: &LateKinds) {
     let lowest = objects.iter().filter_map(|(_, directives)| directives.weight).min().unwrap_or(0).min(0);
     objects.sort_by_cached_key(|(object, directives)| {
-        let group = Group::of(object, directives, defined, lowest);
+        let group = Group::of(object, directives, late, lowest);
         let kind = &object.target.gvk.kind;
-        (group.stage, group.weight, group.part, install_rank(kind), kind.clone())
+        (group.stage, group.weight, group.part, group.is_admission, install_rank(kind), kind.clone())
     });
 }
 

@@ -22,6 +22,11 @@ pub struct ReleaseIdentity {
     /// Whether `genCA` and its relatives generate ECDSA keys instead of RSA keys.
     #[serde(default)]
     pub ecdsa_certificates: bool,
+    /// Internal. Whether null entries of maps of strings are applied as empty strings. Releases that 0.1.1 or earlier installed
+    /// keep dropping them: a new key would change immutable selectors and restart Pods.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_empty_values: bool,
     /// Seed of the random stream of a release that 0.1.0 installed, in hexadecimal.
     #[serde(default)]
     pub seed: Option<String>,
@@ -69,6 +74,7 @@ impl ReleaseIdentity {
         Self {
             name,
             ecdsa_certificates: false,
+            keeps_empty_values: true,
             seed: None,
             helm_values: Map::new(),
             pinned_annotations: Vec::new(),
@@ -91,7 +97,7 @@ impl ReleaseIdentity {
             true => application.name().to_owned(),
             false => format!("{}.{}", application.namespace(), application.name()),
         };
-        Self { ecdsa_certificates: true, ..Self::new(name) }
+        Self { ecdsa_certificates: true, keeps_empty_values: false, ..Self::new(name) }
     }
 
     /// The identity of a release that Helm installed with these values.
@@ -99,7 +105,7 @@ impl ReleaseIdentity {
     pub fn adopted(application: &ApplicationId, values: &Value) -> Self {
         // addon-operator passes a module's computed values to Helm. They are not the user's choices.
         let helm_values = values.as_object().filter(|_| !application.is_module()).cloned().unwrap_or_default();
-        Self { helm_values, ..Self::new(application.name().to_owned()) }
+        Self { helm_values, ..Self::new(application.release_name().to_owned()) }
     }
 }
 

@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::workload::pod_template;
-use super::{HookEvent, Plan, ReleaseObject};
+use super::{Plan, ReleaseObject};
 use crate::event::Failure;
 use crate::identity::Gvk;
 use crate::reason::Code;
@@ -29,8 +29,7 @@ const POD_FIELDS: [&str; 7] = [
 pub fn check_release_name(plan: &Plan, name: &str, recorded: &[ReleaseObject], is_stored: bool) -> Result<(), Failure> {
     // Charts truncate names, so only the beginning is certain to appear.
     let Some(prefix) = name.find('.').map(|dot| &name[..=dot]) else { return Ok(()) };
-    let hooks = plan.all_hooks().into_iter().filter(|hook| hook.events.iter().any(|event| *event != HookEvent::Test));
-    let hooks = hooks.map(|it| (&it.target, &it.object, &it.source));
+    let hooks = plan.managed_hooks().into_iter().map(|it| (&it.target, &it.object, &it.source));
     let mut lines = Vec::new();
     for (target, object, source) in plan.objects().map(|it| (&it.target, &it.object, &it.source)).chain(hooks) {
         for field in label_fields(&target.gvk) {
@@ -45,8 +44,8 @@ pub fn check_release_name(plan: &Plan, name: &str, recorded: &[ReleaseObject], i
     if lines.is_empty() {
         return Ok(());
     }
-    let hint = if name == plan.application.name() {
-        "give the application a name without a dot"
+    let hint = if name == plan.application.release_name() {
+        "create the Application with a spec.release.name that has no dot"
     } else if is_stored {
         "an existing release keeps its name: use .Application.Instance.Name in these templates, or add the line \
          `releaseName: instance` to package.yaml and install a new application"

@@ -105,7 +105,7 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
 #[doc(hidden)]
 #[must_use]
 pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
-    let secret = format!("sh.helm.release.v1.{}.suspended", id.name());
+    let secret = format!("sh.helm.release.v1.{}.suspended", id.release_name());
     let message = format!("Secret {secret} has the generated values of a deleted application of package '{package}'");
     Code::ValuesOfAnotherPackage
         .failure(message)
@@ -116,7 +116,8 @@ pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &
 #[doc(hidden)]
 #[must_use]
 pub fn release_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
-    let message = format!("the kept release '{}' and its generated values belong to package '{package}'", id.name());
+    let message =
+        format!("the kept release '{}' and its generated values belong to package '{package}'", id.release_name());
     Code::ValuesOfAnotherPackage.failure(message).hint(format!(
         "use that package or another name; or give the release to this package with the annotation {}: \"true\"",
         crate::request::TAKE_OVER

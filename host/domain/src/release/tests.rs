@@ -2,6 +2,7 @@ use serde_json::json;
 
 use super::*;
 
+mod options;
 mod steps;
 
 fn app() -> ApplicationId {
@@ -149,8 +150,7 @@ fn kinds_come_in_install_order_and_definitions_before_their_resources() {
             "b? a? db",
             "db? in",
             "in? two",
-            "two?",
-            "hook",
+            "two? hook",
             "hook?",
             "one",
             "one?",

@@ -16,6 +16,7 @@ use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::Intent;
+use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
 
 use super::environment::instance::DeletionApproval;
@@ -171,10 +172,11 @@ pub(crate) async fn propose(
     gate: &Gate,
     origin: PlanOrigin,
     input: PlanInput<'_>,
+    options: PlanOptions,
     missing: Vec<MissingPermission>,
 ) -> Result<Proposal, Failure> {
     // The grant comes first: nothing is read for an object that the package may not write.
-    let plan = permissions::checked_plan(&gate.env, &origin.grant, input, missing.clone()).await?;
+    let plan = permissions::checked_plan(&gate.env, &origin.grant, input, options, missing.clone()).await?;
     let violations = Box::pin(policy::violations_of_plan(&gate.env, &origin.grant, &plan)).await?;
     Ok(Proposal { plan: Arc::new(plan), origin, findings: PlanFindings { missing, violations } })
 }

@@ -21,7 +21,7 @@ pub fn signing_name(id: &ApplicationId) -> String {
 /// The denial of a record without a valid signature. `suffix` ends the name of its Secret.
 pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
     let id = &env.id;
-    let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.name());
+    let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.release_name());
     Code::RecordNotAuthentic.failure(message).hint(format!(
         "restore the record, or the operator's key; to trust the record, review it with `helm get all`, run `kubectl \
          annotate secret {RECORD_KEY_SECRET} {SIGN_RECORDS}={}` in the operator's namespace, and restart the operator",
@@ -42,7 +42,17 @@ pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Re
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
     let cluster = &env.cluster;
+    intent.options.release.check_name(&env.id)?;
     let mut history = history(env, intent).await?;
+    if history.iter().all(|it| it.written_by_helm)
+        && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
+    {
+        let name = env.id.release_name();
+        return Err(Code::ReleaseOfApplication.failure(format!("release '{name}' belongs to Application '{other}'")).hint(format!(
+            "create this Application with another spec.release.name; if '{other}' was deleted, an Application of that name \
+             resumes its release"
+        )));
+    }
     if (take_over || history.is_empty())
         && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?
     {

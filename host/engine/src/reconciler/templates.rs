@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::package::{Package, PackageType};
 use barbless_domain::queue::Time;
 use barbless_domain::release::Rendered;
+use barbless_domain::release::spec::{CrdPolicy, ReleaseSpec};
 use barbless_domain::requirement::Platform;
 use barbless_domain::values;
 use barbless_template as template;
@@ -68,21 +69,26 @@ pub(crate) fn default_release_name(package: &Package, namespace: &str, name: &st
 pub(crate) fn render_with_own_crds(
     package: &Package,
     mut view: View,
+    spec: &ReleaseSpec,
     lookup: &ClusterLookup,
     state: &template::ReleaseState,
 ) -> Result<template::ReleaseRender, Failure> {
     let late = &|| lookup.is_late();
+    let skips_crds = spec.crds == Some(CrdPolicy::Skip);
     if view.is_install
+        && !skips_crds
         && package.source.iter().any(|(path, _)| path.starts_with("crds/") || path.starts_with("charts/"))
     {
-        let (only_crds, _) = render_with(package, view.clone(), lookup, late, |input, options| {
+        let (only_crds, _) = render_with(package, view.clone(), spec, lookup, late, |input, options| {
             options.skip_templates = true;
             template::render_with(input, options)
         })?;
         view.api_versions.extend(only_crds.crds.iter().flat_map(|it| served_versions(&it.object)));
     }
-    let (mut release, warning) =
-        render_with(package, view, lookup, late, |input, options| template::render_release(input, options, state))?;
+    let (mut release, warning) = render_with(package, view, spec, lookup, late, |input, options| {
+        options.skip_crd_parsing = skips_crds;
+        template::render_release(input, options, state)
+    })?;
     release.rendered.warnings.extend(warning);
     prune_crds(&mut release.rendered);
     Ok(release)
@@ -103,9 +109,10 @@ fn served_versions(crd: &Value) -> impl Iterator<Item = String> {
 pub fn render_package(package: &Package, view: View, is_seed_secret: bool) -> Result<template::Rendered, Failure> {
     let begun = Instant::now();
     let late = &|| begun.elapsed() >= RENDER_DEADLINE;
-    let (mut rendered, warning) = render_with(package, view, &template::NoLookup, late, |input, options| {
-        render_offline(input, options, is_seed_secret)
-    })?;
+    let (mut rendered, warning) =
+        render_with(package, view, &ReleaseSpec::default(), &template::NoLookup, late, |input, options| {
+            render_offline(input, options, is_seed_secret)
+        })?;
     rendered.warnings.extend(warning);
     prune_crds(&mut rendered);
     Ok(rendered)
@@ -131,6 +138,7 @@ pub fn render_offline(
 fn render_with<T>(
     package: &Package,
     mut view: View,
+    spec: &ReleaseSpec,
     lookup: &dyn template::Lookup,
     late: &dyn Fn() -> bool,
     render: impl FnOnce(&template::Input<'_>, &mut template::Options) -> Result<T, template::Error>,
@@ -182,8 +190,9 @@ fn render_with<T>(
         deadline: late,
         ..first
     };
-    input.skip_schema_validation = validate_without_hook_keys(package, &view.settings, &mut input)
-        .map_err(|error| template_failure(package, &error))?;
+    input.skip_schema_validation = spec.skips_schema_validation
+        || validate_without_hook_keys(package, &view.settings, &mut input)
+            .map_err(|error| template_failure(package, &error))?;
     let mut options = template::Options::default();
     options.certificate_keys = view.certificate_keys;
     // Releases with ECDSA certificates are those of version 0.1.0, which ignored `charts/` without a `Chart.yaml`. Subcharts
@@ -248,7 +257,9 @@ pub(crate) fn template_failure(package: &Package, error: &template::Error) -> Fa
         reason: error.code().to_owned(),
         message: format!("package '{}': {error}", package.manifest.name),
         hint: match error.kind {
-            template::Kind::Schema => Some("change the settings to match values.schema.json".to_owned()),
+            template::Kind::Schema => Some(
+                "change the settings to match values.schema.json, or set spec.release.skipSchemaValidation".to_owned(),
+            ),
             _ => error.hint().map(str::to_owned),
         },
         retry_after_ms: None,

@@ -135,7 +135,9 @@ async fn items_of(
         }
         (View::Render, Some(it)) => redact(it.manifests(&secrets), &secrets),
         (View::History, Some(it)) => {
-            let revision = super::history::revision(&replica.services().cluster, id, options, it, &secrets);
+            // The id of a query lacks the release name.
+            let id = handle(replica, id).map_or_else(|| id.clone(), |it| it.state().id().clone());
+            let revision = super::history::revision(&replica.services().cluster, &id, options, it, &secrets);
             vec![(None, Box::pin(revision).await?)]
         }
         (View::Approval, Some(_)) => redact(plan, &secrets),

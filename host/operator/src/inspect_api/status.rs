@@ -58,7 +58,7 @@ pub async fn application(cluster: &Cluster, scope: &Scope) -> Result<Value, Repo
 /// Its identity. Only the Module knows the namespace of a module.
 pub fn identity(scope: &Scope, object: &Value) -> Result<ApplicationId, Report> {
     match scope {
-        Scope::One(id) => Ok(id.clone()),
+        Scope::One(id) => id.with_release(object["spec"]["release"]["name"].as_str()).map_err(|bad| bad_name(&bad)),
         _ => ApplicationId::module(text_of(&object["spec"]["namespace"]), text_of(&object["metadata"]["name"]))
             .map_err(|bad| bad_name(&bad)),
     }

@@ -37,6 +37,7 @@ pub struct Tree {
     pub(super) notes: Vec<String>,
     /// The objects as the release has them, to learn secrets from.
     pub(super) rendered: Vec<Value>,
+    pub(super) next_hook: Option<super::held_hooks::NextHook>,
 }
 
 #[derive(Debug)]
@@ -142,7 +143,8 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         is_pending_claim: false,
         children: Vec::new(),
     }));
-    Tree { roots, notes, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
+    let next_hook = super::held_hooks::NextHook::of(&history);
+    Tree { roots, notes, next_hook, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
 }
 
 /// The labelled objects of each kind and namespace of which the release has many. The caller gets all others one by one,

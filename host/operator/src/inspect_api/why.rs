@@ -34,6 +34,7 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -
         reader.operator_namespace,
         &tree.roots,
     );
+    diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
     diagnosis.notes.extend_from_slice(&tree.notes);
     for Suggestion { command, .. } in &mut diagnosis.next {
         if command.starts_with("barbless") && reader.operator_namespace != crate::shared::DEFAULT_NAMESPACE {

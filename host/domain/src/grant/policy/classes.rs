@@ -75,7 +75,7 @@ pub(super) const KINDS: &[(&str, &str, Class)] = &[
     ("", "PodTemplate", Checked(&[Check::Pod("/template")])),
     ("", "ReplicationController", Checked(&[TEMPLATE, ADOPTS_PODS])),
     ("", "ResourceQuota", Permission),
-    // The grant rejects the types that are credentials.
+    // The grant checks the types that are credentials.
     ("", "Secret", Harmless),
     ("", "Service", Checked(&[Check::Selects("/spec/selector"), ExternalIps])),
     ("", "ServiceAccount", Checked(&[PullSecrets])),
@@ -95,7 +95,7 @@ pub(super) const KINDS: &[(&str, &str, Class)] = &[
     ("batch", "CronJob", Checked(&[Check::Pod("/spec/jobTemplate/spec/template")])),
     ("batch", "Job", Checked(&[TEMPLATE, ADOPTS_PODS])),
     ("certificates.k8s.io", "PodCertificateRequest", Permission),
-    ("coordination.k8s.io", "Lease", Forbidden),
+    ("coordination.k8s.io", "Lease", Permission),
     ("coordination.k8s.io", "LeaseCandidate", Forbidden),
     ("discovery.k8s.io", "EndpointSlice", Checked(&[ServiceLabel])),
     ("events.k8s.io", "Event", Harmless),

@@ -245,7 +245,7 @@ impl<'a> Searcher<'a> {
         }
         let annotations = &object["metadata"]["annotations"];
         // What an adopted Helm release has left.
-        let is_of_helm = (annotations["meta.helm.sh/release-name"] == self.application.name()
+        let is_of_helm = (annotations["meta.helm.sh/release-name"] == self.application.release_name()
             && annotations["meta.helm.sh/release-namespace"] == self.application.namespace())
             || (annotations[HOOK_ANNOTATION].is_string() && self.has_own_release_label(object));
         instance_of(object).is_none()
@@ -253,7 +253,8 @@ impl<'a> Searcher<'a> {
     }
 
     fn has_own_release_label(&self, object: &Value) -> bool {
-        release_label(object).is_some_and(|it| it == self.application.name() || it == self.application.to_string())
+        release_label(object)
+            .is_some_and(|it| it == self.application.release_name() || it == self.application.to_string())
     }
 
     /// Whether a StatefulSet of this name created the PVC. A retained PVC has no owner, so its labels have to tell.
@@ -276,7 +277,7 @@ impl<'a> Searcher<'a> {
             }
             is_older_than_set &= created(claim) < created(set);
         }
-        let word = format!("-{}-", self.application.name());
+        let word = format!("-{}-", self.application.release_name().replace('.', "-"));
         let is_of_other = release_label(claim).is_some_and(|it| !format!("-{it}-").replace('.', "-").contains(&word));
         let is_recognizable = !is_older_than_set || !(labels.is_empty() || is_of_other);
         self.has_own_release_label(claim) || (has_labels(claim, labels) && is_recognizable)

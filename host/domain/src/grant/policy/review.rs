@@ -8,6 +8,7 @@ use super::neighbours::{Answer, ObjectSet, Query, Search, Searcher};
 use super::references::References;
 use super::{Need, Rule, needs_of, needs_of_change};
 use crate::identity::{ApplicationId, ObjectRef};
+use crate::release::spec::is_create_only;
 use crate::release::{Directives, HOOK_ANNOTATION, HookEvent, Ownership, ReleaseAction, ResourcePolicy};
 
 /// What a write needs, before the cluster is asked. Internal.
@@ -26,6 +27,8 @@ impl<'a> Review<'a> {
     #[must_use]
     pub fn of_manifests(objects: &[(&'a ObjectRef, &Value)], existing: &[(&ObjectRef, &Value)]) -> Self {
         let all = objects.iter().map(|(target, object)| (*target, *object)).chain(existing.iter().copied());
+        // An existing object of that name stays, whoever owns it.
+        let all = all.filter(|(_, object)| !is_create_only(object));
         let all = all.map(|(target, object)| (target, object, Directives::of(object)));
         let owned = Vec::from_iter(all.filter(|(.., directives)| directives.ownership == Ownership::Release));
         // An object that is never created would reserve its name for a later object of somebody else.

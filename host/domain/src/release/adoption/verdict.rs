@@ -58,8 +58,11 @@ impl Adoption<'_> {
             let more = lines.split_off(LISTED_MAX).len();
             lines.push(format!("  and {more} more"));
         }
-        let message =
-            format!("Helm release '{}' cannot be adopted unchanged:\n{}", plan.application.name(), lines.join("\n"));
+        let message = format!(
+            "Helm release '{}' cannot be adopted unchanged:\n{}",
+            plan.application.release_name(),
+            lines.join("\n")
+        );
         Err(Code::AdoptionBlocked.failure(message).hint(hints.join("; ")))
     }
 

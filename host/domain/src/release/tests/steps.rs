@@ -58,17 +58,18 @@ fn dependencies_beat_weights() {
 fn dependencies_that_have_no_effect_are_told() {
     let annotations = json!({
         "werf.io/deploy-dependency-a": "state=ready,name=nobody",
-        "werf.io/deploy-dependency-b": "state=ready,kind=ValidatingWebhookConfiguration",
+        "werf.io/deploy-dependency-b": "state=ready,kind=Mystery",
     });
     let plan = plan_of(
         vec![
             annotated(object("apps/v1", "Deployment", "web"), annotations),
-            object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "hook"),
+            definition_of("mysteries", "example.org", "Mystery"),
+            object("example.org/v1", "Mystery", "m"),
         ],
         &[],
     )
     .expect("a plan");
-    assert_eq!(shown(&plan), ["web", "web?", "hook", "hook?"]);
+    assert_eq!(shown(&plan), ["mysteries.example.org web", "mysteries.example.org? web?", "m", "m?"]);
     assert_eq!(plan.notes.len(), 2, "{:?}", plan.notes);
 }
 
@@ -143,10 +144,6 @@ fn definitions_of_crds_come_before_everything_and_do_not_belong_to_the_release()
     );
     assert_eq!(plan.definitions[0].object["metadata"], json!({"name": "widgets.example.org"}));
     assert_eq!(plan.inventory().len(), 1);
-
-    let definitions = vec![Rendered { object: object("v1", "ConfigMap", "x"), source: "crds/x.yaml".to_owned() }];
-    let refused = super::plan(PlanInput { definitions, ..input(&application, Vec::new(), &[]) }, scope_of, |_| true);
-    assert_eq!(refused.expect_err("refused").problems[0].source_file, "crds/x.yaml");
 }
 
 #[test]

@@ -84,7 +84,11 @@ pub(super) struct DryRunLoop {
 }
 
 impl DryRunLoop {
-    pub(super) fn new(services: Arc<Services>, instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
+    pub(super) fn new(services: Arc<Services>, mut instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
+        // With an invalid name, the render fails.
+        if let Ok(id) = instance.id.with_release(input.options.release.name.as_deref()) {
+            instance.id = id;
+        }
         let ((_, state), moment) = (State::new(App::new(instance.id.clone())), instance.now());
         // The scheduler would enable a module.
         let enabled = instance.id.is_module().then(|| Event::Requirements(Vec::new()));

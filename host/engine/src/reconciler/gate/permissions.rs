@@ -11,6 +11,7 @@ use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Operation;
 use barbless_domain::reason::Code;
+use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, Plan, PlanInput};
 
 use crate::reconciler::environment::auto_grant::Purpose;
@@ -81,6 +82,7 @@ pub(crate) async fn checked_plan(
     env: &Environment,
     grant: &Grant,
     input: PlanInput<'_>,
+    options: PlanOptions,
     missing: Vec<MissingPermission>,
 ) -> Result<Plan, Failure> {
     let id = &env.id;
@@ -90,14 +92,13 @@ pub(crate) async fn checked_plan(
         outside.borrow_mut().extend(MissingPermission::of_rendered(id, grant, target, "templates"));
         true
     };
-    let plan =
-        release::plan_across_namespaces(input, |gvk| scopes.get(gvk).copied(), note_outside).map_err(|refused| {
-            let hint = refused.problems.first().map(|problem| problem.hint.clone());
-            match require(env, &[missing.clone(), outside.take()].concat()) {
-                Ok(()) => Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) },
-                Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
-            }
-        })?;
+    let plan = release::plan_with(input, options, |gvk| scopes.get(gvk).copied(), note_outside).map_err(|refused| {
+        let hint = refused.problems.first().map(|problem| problem.hint.clone());
+        match require(env, &[missing.clone(), outside.take()].concat()) {
+            Ok(()) => Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) },
+            Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
+        }
+    })?;
     require(env, &gate::missing_permissions(&plan, grant, &missing)?)?;
     Ok(plan)
 }
@@ -114,8 +115,10 @@ async fn scopes(env: &Environment, input: &PlanInput<'_>) -> Result<BTreeMap<Gvk
             }
             Err(barbless_cluster::Error::KindNotServed { .. }) => {
                 if is_survey && !defined.contains(&(gvk.group.clone(), gvk.kind.clone())) {
-                    env.caution(format!("{gvk} is assumed to be namespaced; add its CRD to `objects` of dev.yaml"));
-                    scopes.insert(gvk, Scope::Namespaced);
+                    let scope = release::assumed_scope(&gvk);
+                    let word = if scope == Scope::Cluster { "cluster-scoped" } else { "namespaced" };
+                    env.caution(format!("{gvk} is assumed to be {word}; add its CRD to `objects` of dev.yaml"));
+                    scopes.insert(gvk, scope);
                 }
             }
             Err(error) => return Err(cluster_failure(error)),

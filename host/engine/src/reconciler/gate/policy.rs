@@ -40,14 +40,15 @@ pub(crate) async fn admit(
     Ok(())
 }
 
-/// The violations of all objects and Helm hooks of a plan.
+/// The violations of the objects of a plan, its Helm hooks, and what `crds/` has beside CRDs.
 pub(crate) async fn violations_of_plan(
     env: &Environment,
     grant: &Grant,
     plan: &Plan,
 ) -> Result<Vec<Violation>, Failure> {
-    let hooks = plan.all_hooks().into_iter().map(|it| (&it.target, &it.object));
-    let objects = Vec::from_iter(plan.objects().map(|it| (&it.target, &it.object)).chain(hooks));
+    let hooks = plan.managed_hooks().into_iter().map(|it| (&it.target, &it.object));
+    let others = plan.definitions.iter().filter(|it| !it.target.gvk.is_definition());
+    let objects = Vec::from_iter(plan.objects().chain(others).map(|it| (&it.target, &it.object)).chain(hooks));
     violations_of(env, grant, &objects, &[]).await
 }
 

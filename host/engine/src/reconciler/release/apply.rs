@@ -77,7 +77,8 @@ pub(crate) async fn deploy(
     redactor.add_objects(plan.objects().map(|it| &it.object));
     let settings = release.packages.data().public_settings(intent, revision.settings, identity);
     release.cache().lasting = None;
-    let (mut options, reported) = reporting_options(release, limits::APPLY_DEADLINE, token);
+    let deadline = intent.options.release.timeout.unwrap_or(limits::APPLY_DEADLINE);
+    let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = rules;
     let result = Box::pin(executor::deploy(&release.env.cluster, admitted, revision, identity, options)).await;
     reported.await;

@@ -9,6 +9,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
+use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{PlanInput, ReleaseAction, conflict};
 use tokio::sync::watch;
@@ -43,7 +44,8 @@ pub(crate) async fn ensure(release: &Release) -> Result<(), Answer> {
             maintenance: false,
             skip_hooks: true,
         };
-        let proposal = Box::pin(propose(&release.gate, package.origin(), input, Vec::new())).await?;
+        let proposal =
+            Box::pin(propose(&release.gate, package.origin(), input, PlanOptions::default(), Vec::new())).await?;
         // The administrator who enables a module decides what its CRDs are.
         let admitted = Box::pin(proposal.admit(&release.gate, (DeletionRule::Allowed, DataAtRisk::default()))).await?;
         let (mut options, reported) =

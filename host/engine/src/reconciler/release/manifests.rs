@@ -10,6 +10,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::apply_pins;
 use barbless_domain::release::rendering::RenderContext;
+use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
 use barbless_domain::resources;
 use barbless_template as template;
@@ -100,6 +101,11 @@ impl ReleaseRenderer<'_> {
         self.render_seeded(&documents, &self.next_context(&documents.1), &ReleaseState::default(), seed).await?
     }
 
+    pub(super) fn plan_options(&self) -> PlanOptions {
+        let drops_empty_values = !self.identity.keeps_empty_values;
+        PlanOptions { drops_empty_values, ..PlanOptions::of(&self.intent.options.release) }
+    }
+
     fn documents(&self) -> Documents {
         let computed = self.release.packages.documents();
         (computed.values, computed.settings)
@@ -161,9 +167,15 @@ impl ReleaseRenderer<'_> {
             maintenance,
             skip_hooks: false,
         };
-        Ok(permissions::checked_plan(&self.release.env, &self.package.grant, input, manifests.missing.clone())
-            .await?
-            .digest)
+        Ok(permissions::checked_plan(
+            &self.release.env,
+            &self.package.grant,
+            input,
+            self.plan_options(),
+            manifests.missing.clone(),
+        )
+        .await?
+        .digest)
     }
 
     /// The inner error means that the templates reject these inputs. The outer one says nothing about them, so it must never
@@ -210,10 +222,15 @@ impl ReleaseRenderer<'_> {
         };
         release.env.instance.redactor.add_texts(view.registry.iter().filter_map(|it| it["dockercfg"].as_str()));
         let (owner, package, state) = (Arc::clone(&release.env), Arc::clone(package), state.clone());
+        let spec = self.intent.options.release.clone();
         let rendering = release.env.services.sandbox.share().spawn_blocking(move || {
             let lookup = ClusterLookup::new(&owner, package.grant.clone(), RENDER_DEADLINE, capabilities);
             drop(owner);
-            (render_with_own_crds(&package.package, view, &lookup, &state), lookup.has_failed(), lookup.into_missing())
+            (
+                render_with_own_crds(&package.package, view, &spec, &lookup, &state),
+                lookup.has_failed(),
+                lookup.into_missing(),
+            )
         });
         let (result, lookup_failed, missing) =
             rendering.await.map_err(|error| Code::InternalError.failure(format!("rendering: {error}")))?;

@@ -11,6 +11,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::Intent;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::{apply_pins, pin_annotations};
+use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     self, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict, data_loss, history, revisions,
     schema_fields,
@@ -76,8 +77,13 @@ impl Planned {
             .map(|last| data_loss::without_template(&self.plan, &package.package, &last.package.1, &last.objects));
         let (incomplete, mut at_risk) = (incomplete.unwrap_or_default(), DataAtRisk::default());
         // A module has applied its CRDs before its first hook.
-        for definition in self.plan.definitions.iter().filter(|_| !release.env.id.is_module()) {
+        for definition in
+            self.plan.definitions.iter().filter(|it| it.target.gvk.is_definition() && !release.env.id.is_module())
+        {
             let live = Box::pin(release.env.cluster.get(&definition.target)).await.map_err(cluster_failure)?;
+            if live.is_some() && is_create_only(&definition.object) {
+                continue;
+            }
             let dropped = schema_fields::replace(&mut identity.own_definitions, live.as_ref(), &definition.object);
             if let Some(live) = live.filter(|_| !dropped.is_empty()) {
                 let uid = live["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
@@ -122,13 +128,16 @@ pub(crate) async fn planned(
     let resumes = suspended.is_some();
     let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
     let is_stored = stored.is_some();
-    let mut identity = stored
-        .unwrap_or_else(|| ReleaseIdentity::new(default_release_name(&package.package, id.namespace(), id.name())));
+    let mut identity = stored.unwrap_or_else(|| {
+        let name = intent.options.release.name.clone();
+        ReleaseIdentity::new(name.unwrap_or_else(|| default_release_name(&package.package, id.namespace(), id.name())))
+    });
     follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
     let adoption = adoption::pending(intent, &history);
     let state = generated::load(&release.env, intent, &history, suspended, &mut identity).await?;
     let renderer =
         ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
+    let options = renderer.plan_options();
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
@@ -162,7 +171,7 @@ pub(crate) async fn planned(
         definitions: input.definitions.clone(),
         ..input
     });
-    let proposal = Box::pin(propose(&release.gate, package.origin(), input, made.missing)).await?;
+    let proposal = Box::pin(propose(&release.gate, package.origin(), input, options, made.missing)).await?;
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     identity.exemptions = Some(release.gate.exemptions());
@@ -172,7 +181,7 @@ pub(crate) async fn planned(
     identity.module_repository.clone_from(&release.env.instance.module_repository);
     let unlabelled = match unlabelled {
         Some(input) => {
-            Box::pin(permissions::checked_plan(&release.env, &package.grant, input, Vec::new())).await?.digest
+            Box::pin(permissions::checked_plan(&release.env, &package.grant, input, options, Vec::new())).await?.digest
         }
         None => plan.digest.clone(),
     };

@@ -110,7 +110,8 @@ pub(crate) async fn uninstall(
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
     let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
     let is_saved = Box::pin(records::save_for_resume(&release.env, &history, hook_values)).await?;
-    let (options, reported) = reporting_options(release, limits::UNINSTALL_DEADLINE, token);
+    let deadline = intent.options.release.timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
+    let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
     release.cache().lasting = None;
     let remover = cluster.with_verified_hooks(verified);

@@ -9,6 +9,7 @@ use barbless_domain::gate::DataAtRisk;
 use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
+use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
     PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
 };
@@ -147,6 +148,7 @@ async fn prepare_rollback<'a>(
         &release.gate,
         PlanOrigin { package, version, requested, grant, is_loaded: false },
         input,
+        PlanOptions::of(&intent.options.release),
         Vec::new(),
     ))
     .await?;

@@ -92,7 +92,8 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
     });
     let data = Box::pin(gate::data_at_risk(&release.env, intent, &removal, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(without_authority(removal).admit(&release.gate, data)).await?;
-    let (options, reported) = reporting_options(release, limits::UNINSTALL_DEADLINE, token);
+    let deadline = intent.options.release.timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
+    let (options, reported) = reporting_options(release, deadline, token);
     let result = Box::pin(executor::remove_objects(cluster, &admitted, options)).await;
     reported.await;
     result.map_err(|error| Failure::new(error.reason(), error.chain()).into())

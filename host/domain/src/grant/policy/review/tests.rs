@@ -363,6 +363,7 @@ fn an_object_that_is_never_created_reserves_no_name() {
         (json!({"helm.sh/hook": "test"}), DENIED),
         (json!({"werf.io/deploy-on": "pre-delete"}), DENIED),
         (json!({"werf.io/resource-policy": "skip-create"}), DENIED),
+        (json!({crate::release::spec::CRD_POLICY_ANNOTATION: "Create"}), DENIED),
     ] {
         let secret = with(object("v1", "Secret", "s", Value::Null), "metadata annotations", annotations);
         let (mut site, objects) = (Site::new(&[]), [mounting.clone(), secret]);
