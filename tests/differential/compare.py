@@ -16,6 +16,7 @@ import sys
 import tarfile
 import tempfile
 
+import cross_product
 import generate
 import helm_python.errors
 from helm_python.chart import Chart, values_from_yaml
@@ -124,6 +125,32 @@ def same(helm: dict, ours: dict, texts: bool) -> bool:
     return text_of(helm, texts) == text_of(ours, texts)
 
 
+def compare_cross_product(options: argparse.Namespace, work: pathlib.Path) -> int:
+    """Returns the number of expressions that differ."""
+    folder = work / "cross-product"
+    for path, text in cross_product.FILES.items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_text(text)
+    common = {"chart": str(folder), "texts": True, "release": RELEASE, "namespace": NAMESPACE}
+    texts = {name: text for name, text in cross_product.expressions().items() if options.only in name}
+    ours = by_ours(options.ours, [{"id": name, "values": {"text": text}, **common} for name, text in texts.items()])
+    different, failing = 0, 0
+    with Chart.load(str(folder)) as chart:
+        for name, text in texts.items():
+            try:
+                theirs = {"files": chart.render({"text": text}, name=RELEASE, namespace=NAMESPACE)}
+            except helm_python.errors.HelmError as error:
+                theirs = {"error": str(error)}
+            failing += "error" in theirs
+            if not cross_product.agree(name, theirs, ours[name]):
+                different += 1
+                print(f"\n{name}")
+                for side, answer in (("helm", theirs), ("ours", ours[name])):
+                    print(f"  {side}: {text_of(answer, True)[-LINE_CHARS:]!r}")
+    print(f"compared {len(texts)} uses of built-in lists and maps, {failing} fail in Helm, {different} differ")
+    return different
+
+
 def main() -> int:
     arguments = argparse.ArgumentParser(prog="tests/differential/run")
     arguments.add_argument("--ours", required=True, help=argparse.SUPPRESS)
@@ -136,7 +163,8 @@ def main() -> int:
 
     work = pathlib.Path(tempfile.mkdtemp(prefix="differential-"))
     try:
-        return compare(options, work)
+        different = compare_cross_product(options, work)
+        return compare(options, work) or int(different > 0)
     finally:
         if options.keep:
             print(f"kept: {work}")

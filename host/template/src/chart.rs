@@ -255,10 +255,15 @@ fn chart_value(chart: &Chart, is_root: bool) -> Value {
     let text = |key: &str| Value::str(raw.get(key).map(load::sanitized).unwrap_or_default());
     let texts = |key: &str| {
         let items = raw.get(key).and_then(Json::as_array).cloned().unwrap_or_default();
-        Value::strings(items.iter().map(load::sanitized))
+        Value::list(items.iter().map(|item| Value::str(load::sanitized(item))).collect())
     };
-    let annotations = raw.get("annotations").and_then(Json::as_object).cloned().unwrap_or_default();
-    let annotations = annotations.iter().map(|(k, v)| (ByteString::from(k.as_str()), Value::str(load::text_of(v))));
+    let annotations = match raw.get("annotations").and_then(Json::as_object) {
+        Some(entries) => {
+            let entries = entries.iter().map(|(k, v)| (ByteString::from(k.as_str()), Value::str(load::text_of(v))));
+            Value::map_of(MapKind::Str, entries.collect())
+        }
+        None => Value::map_of(MapKind::NilStr, BTreeMap::new()),
+    };
     let maintainers = raw.get("maintainers").and_then(Json::as_array).cloned().unwrap_or_default();
     let maintainers = maintainers.iter().map(|person| {
         let field = |key: &str| Value::str(person.get(key).map(load::sanitized).unwrap_or_default());
@@ -273,13 +278,13 @@ fn chart_value(chart: &Chart, is_root: bool) -> Value {
             ("ImportValues", Value::list(import_values.iter().map(Value::from_json).collect())),
             ("Name", Value::str(name.as_str())),
             ("Repository", Value::str(repository.as_str())),
-            ("Tags", Value::strings(tags.iter().map(String::as_str))),
+            ("Tags", Value::list(tags.iter().map(|tag| Value::str(tag.as_str())).collect())),
             ("Version", Value::str(version.as_str())),
         ])
     });
     Value::dict([
         ("APIVersion", Value::str(api_version.as_str())),
-        ("Annotations", Value::map_of(MapKind::Str, annotations.collect())),
+        ("Annotations", annotations),
         ("AppVersion", Value::str(app_version.as_str())),
         ("Condition", text("condition")),
         ("Dependencies", Value::list(dependencies.collect())),

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::{
     string::{ByteString, runes},
-    value::{Elem, VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
+    value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
 };
 
 #[derive(Clone, Copy)]
@@ -51,7 +51,7 @@ fn write(out: &mut String, value: &Value, style: Style, depth: usize) -> Result<
             base64::engine::general_purpose::STANDARD.encode_string(bytes, out);
             out.push('"');
         }
-        Value::List(list) if matches!(list.elem, Elem::NilStr | Elem::NilAny) => out.push_str("null"),
+        _ if value.is_nil_collection() => out.push_str("null"),
         Value::List(list) => {
             out.push('[');
             for (i, item) in list.items.iter().enumerate() {
@@ -86,7 +86,7 @@ fn write(out: &mut String, value: &Value, style: Style, depth: usize) -> Result<
             }
             out.push('}');
         }
-        Value::Object(object) => write(out, &object.plain(), style, depth + 1)?,
+        Value::Object(object) => write(out, &object.plain(), style, depth)?,
     }
     Ok(())
 }

@@ -1,9 +1,6 @@
 //! Go structs with methods that templates meet: files, capabilities, times, versions, certificates.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    rc::Rc,
-};
+use std::{collections::BTreeMap, rc::Rc};
 
 use crate::{
     exec::Fault,
@@ -25,7 +22,6 @@ pub(crate) enum Object {
         major: String,
         minor: String,
     },
-    ApiVersions(BTreeSet<String>),
     HelmVersion {
         version: String,
     },
@@ -55,7 +51,6 @@ impl Object {
             Self::Files(_) => "engine.files",
             Self::Capabilities { .. } => "*common.Capabilities",
             Self::KubeVersion { .. } => "common.KubeVersion",
-            Self::ApiVersions(_) => "common.VersionSet",
             Self::HelmVersion { .. } => "version.BuildInfo",
             Self::Time(_) => "time.Time",
             Self::Duration(_) => "time.Duration",
@@ -68,7 +63,6 @@ impl Object {
     pub(crate) fn kind_name(&self) -> &'static str {
         match self {
             Self::Files(_) => "map",
-            Self::ApiVersions(_) => "slice",
             Self::Capabilities { .. } | Self::Version(_) => "ptr",
             Self::Duration(_) => "int64",
             Self::Complex(..) => "complex128",
@@ -79,7 +73,6 @@ impl Object {
     pub(crate) fn truth(&self) -> bool {
         match self {
             Self::Files(files) => !files.is_empty(),
-            Self::ApiVersions(set) => !set.is_empty(),
             Self::Duration(nanos) => *nanos != 0,
             Self::Complex(real, imaginary) => *real != 0.0 || *imaginary != 0.0,
             // Structs and pointers to them are always true.
@@ -98,7 +91,6 @@ impl Object {
             (Self::Version(a), Self::Version(b)) => a.original == b.original,
             (Self::Complex(a, b), Self::Complex(c, d)) => (a, b) == (c, d),
             (Self::Files(a), Self::Files(b)) => a == b,
-            (Self::ApiVersions(a), Self::ApiVersions(b)) => a == b,
             _ => false,
         }
     }
@@ -118,12 +110,11 @@ impl Object {
             Self::Capabilities { kube, apis, helm } => {
                 let fields = [kube, apis, helm].map(|field| match field {
                     Value::Object(object) => object.display_inside(),
-                    _ => String::new(),
+                    other => crate::gofmt::display(other).unwrap_or_default().to_string(),
                 });
                 format!("&{{{}}}", fields.join(" "))
             }
             Self::KubeVersion { version, major, minor } => format!("{{{version} {version} {major} {minor}}}"),
-            Self::ApiVersions(set) => format!("[{}]", set.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
             Self::HelmVersion { version } => format!("{{{version}   }}"),
             Self::Time(time) => time.to_string(),
             Self::Complex(real, imaginary) => {
@@ -150,7 +141,6 @@ impl Object {
                 ("Major", Value::str(major.as_str())),
                 ("Minor", Value::str(minor.as_str())),
             ]),
-            Self::ApiVersions(set) => Value::strings(set.iter().map(String::as_str)),
             Self::HelmVersion { version } => Value::dict([("version", Value::str(version.as_str()))]),
             Self::Time(time) => Value::str(time.rfc3339()),
             Self::Duration(nanos) => Value::Int64(*nanos),
@@ -162,14 +152,11 @@ impl Object {
         }
     }
 
-    /// What `range` goes over, for objects that are maps or lists.
+    /// What `range` goes over, for objects that are maps.
     pub(crate) fn pairs(&self) -> Option<Vec<(Value, Value)>> {
         match self {
             Self::Files(files) => {
                 Some(files.iter().map(|(k, v)| (Value::Str(k.clone()), Value::Bytes(v.clone()))).collect())
-            }
-            Self::ApiVersions(set) => {
-                Some((0..).map(Value::Int).zip(set.iter().map(|v| Value::str(v.as_str()))).collect())
             }
             _ => None,
         }
@@ -202,7 +189,6 @@ impl Object {
                 "GitVersion" | "String" => method(""),
                 _ => None,
             },
-            Self::ApiVersions(_) => (name == "Has").then_some(Member::Method { sig: "s" }),
             Self::HelmVersion { version } => match name {
                 "Version" => text(version),
                 "GitCommit" | "GitTreeState" | "GoVersion" | "KubeClientVersion" => text(""),
@@ -243,17 +229,21 @@ impl Object {
         match self {
             Self::Files(files) => file_method(files, name, call, &first).ok_or_else(unknown)?,
             Self::KubeVersion { version, .. } => Ok(Value::str(version.as_str())),
-            Self::ApiVersions(set) => match first {
-                Value::Str(name) if set.contains(&*name) => Ok(Value::Bool(true)),
-                Value::Str(name) => call.run.check_api_version(&name).map(|()| Value::Bool(false)),
-                _ => Ok(Value::Bool(false)),
-            },
             Self::Time(time) => time.call(name, args).ok_or_else(unknown),
             Self::Duration(nanos) => crate::funcs::date::duration_method(*nanos, name).ok_or_else(unknown),
             Self::Version(version) => version.call(name, &first).ok_or_else(unknown),
             _ => Err(unknown()),
         }
     }
+}
+
+/// `.Capabilities.APIVersions.Has`.
+pub(crate) fn has_api_version(call: &mut Call<'_, '_>, versions: &[Value], name: &str) -> Result<Value, Fault> {
+    call.run.charge(versions.len() as u64 / 256)?;
+    if versions.iter().any(|version| matches!(version, Value::Str(version) if version.as_bytes() == name.as_bytes())) {
+        return Ok(Value::Bool(true));
+    }
+    call.run.check_api_version(name).map(|()| Value::Bool(false))
 }
 
 fn file_method(

@@ -19,7 +19,7 @@ use crate::{
     options::Options,
     parse,
     string::ByteString,
-    value::{MapKind, Value},
+    value::{Elem, List, MapKind, Value},
 };
 
 /// The files of a package or chart: path below its root, with `/` between the parts, to content.
@@ -44,69 +44,71 @@ pub struct Capabilities {
     pub helm_version: String,
 }
 
+/// The API versions that Helm assumes without a cluster, in its order.
+const DEFAULT_API_VERSIONS: [&str; 55] = [
+    "v1",
+    "admissionregistration.k8s.io/v1",
+    "admissionregistration.k8s.io/v1alpha1",
+    "admissionregistration.k8s.io/v1beta1",
+    "internal.apiserver.k8s.io/v1alpha1",
+    "apps/v1",
+    "apps/v1beta1",
+    "apps/v1beta2",
+    "authentication.k8s.io/v1",
+    "authentication.k8s.io/v1alpha1",
+    "authentication.k8s.io/v1beta1",
+    "authorization.k8s.io/v1",
+    "authorization.k8s.io/v1beta1",
+    "autoscaling/v1",
+    "autoscaling/v2",
+    "batch/v1",
+    "batch/v1beta1",
+    "certificates.k8s.io/v1",
+    "certificates.k8s.io/v1beta1",
+    "certificates.k8s.io/v1alpha1",
+    "coordination.k8s.io/v1alpha2",
+    "coordination.k8s.io/v1beta1",
+    "coordination.k8s.io/v1",
+    "discovery.k8s.io/v1",
+    "discovery.k8s.io/v1beta1",
+    "events.k8s.io/v1",
+    "events.k8s.io/v1beta1",
+    "extensions/v1beta1",
+    "flowcontrol.apiserver.k8s.io/v1",
+    "flowcontrol.apiserver.k8s.io/v1beta1",
+    "flowcontrol.apiserver.k8s.io/v1beta2",
+    "flowcontrol.apiserver.k8s.io/v1beta3",
+    "networking.k8s.io/v1",
+    "networking.k8s.io/v1beta1",
+    "node.k8s.io/v1",
+    "node.k8s.io/v1alpha1",
+    "node.k8s.io/v1beta1",
+    "policy/v1",
+    "policy/v1beta1",
+    "rbac.authorization.k8s.io/v1",
+    "rbac.authorization.k8s.io/v1beta1",
+    "rbac.authorization.k8s.io/v1alpha1",
+    "resource.k8s.io/v1",
+    "resource.k8s.io/v1beta2",
+    "resource.k8s.io/v1beta1",
+    "resource.k8s.io/v1alpha3",
+    "scheduling.k8s.io/v1alpha2",
+    "scheduling.k8s.io/v1beta1",
+    "scheduling.k8s.io/v1",
+    "storage.k8s.io/v1beta1",
+    "storage.k8s.io/v1",
+    "storage.k8s.io/v1alpha1",
+    "storagemigration.k8s.io/v1beta1",
+    "apiextensions.k8s.io/v1beta1",
+    "apiextensions.k8s.io/v1",
+];
+
 impl Default for Capabilities {
     /// What Helm 4.2 assumes without a cluster: Kubernetes 1.36 and every API version that its client library has a type for.
     fn default() -> Self {
-        let groups = [
-            "v1",
-            "admissionregistration.k8s.io/v1",
-            "admissionregistration.k8s.io/v1alpha1",
-            "admissionregistration.k8s.io/v1beta1",
-            "internal.apiserver.k8s.io/v1alpha1",
-            "apps/v1",
-            "apps/v1beta1",
-            "apps/v1beta2",
-            "authentication.k8s.io/v1",
-            "authentication.k8s.io/v1alpha1",
-            "authentication.k8s.io/v1beta1",
-            "authorization.k8s.io/v1",
-            "authorization.k8s.io/v1beta1",
-            "autoscaling/v1",
-            "autoscaling/v2",
-            "batch/v1",
-            "batch/v1beta1",
-            "certificates.k8s.io/v1",
-            "certificates.k8s.io/v1beta1",
-            "certificates.k8s.io/v1alpha1",
-            "coordination.k8s.io/v1alpha2",
-            "coordination.k8s.io/v1beta1",
-            "coordination.k8s.io/v1",
-            "discovery.k8s.io/v1",
-            "discovery.k8s.io/v1beta1",
-            "events.k8s.io/v1",
-            "events.k8s.io/v1beta1",
-            "extensions/v1beta1",
-            "flowcontrol.apiserver.k8s.io/v1",
-            "flowcontrol.apiserver.k8s.io/v1beta1",
-            "flowcontrol.apiserver.k8s.io/v1beta2",
-            "flowcontrol.apiserver.k8s.io/v1beta3",
-            "networking.k8s.io/v1",
-            "networking.k8s.io/v1beta1",
-            "node.k8s.io/v1",
-            "node.k8s.io/v1alpha1",
-            "node.k8s.io/v1beta1",
-            "policy/v1",
-            "policy/v1beta1",
-            "rbac.authorization.k8s.io/v1",
-            "rbac.authorization.k8s.io/v1beta1",
-            "rbac.authorization.k8s.io/v1alpha1",
-            "resource.k8s.io/v1",
-            "resource.k8s.io/v1beta2",
-            "resource.k8s.io/v1beta1",
-            "resource.k8s.io/v1alpha3",
-            "scheduling.k8s.io/v1alpha2",
-            "scheduling.k8s.io/v1beta1",
-            "scheduling.k8s.io/v1",
-            "storage.k8s.io/v1beta1",
-            "storage.k8s.io/v1",
-            "storage.k8s.io/v1alpha1",
-            "storagemigration.k8s.io/v1beta1",
-            "apiextensions.k8s.io/v1beta1",
-            "apiextensions.k8s.io/v1",
-        ];
         Self {
             kube_version: "v1.36.0".into(),
-            api_versions: groups.map(String::from).into(),
+            api_versions: DEFAULT_API_VERSIONS.map(String::from).into(),
             helm_version: "v4.2".into(),
         }
     }
@@ -464,11 +466,9 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
     let mut written = 0;
     for template in order.iter().filter(|template| !is_partial(&template.path)) {
         if let Value::Map(dot) = &template.dot {
-            let about = Value::dict([
-                ("Name", Value::str(template.path.as_str())),
-                ("BasePath", Value::str(template.base_path.as_str())),
-            ]);
-            dot.set("Template", about);
+            let about = [("Name", &template.path), ("BasePath", &template.base_path)];
+            let about = about.map(|(key, text)| (ByteString::from(key), Value::str(text.as_str())));
+            dot.set("Template", Value::map_of(MapKind::Values, about.into()));
         }
         // By name, since another file may define a template of this file's name.
         let Some(tree) = set.get(&template.path).or_else(|| own.get(template.path.as_str()).map(|tree| &**tree)) else {
@@ -506,9 +506,13 @@ pub(crate) fn capabilities(input: &Input<'_>) -> Value {
         text.chars().take_while(char::is_ascii_digit).collect::<String>()
     };
     let (major, minor) = (number(), number());
+    // The order of `helm template`. With a cluster, Helm's order is random.
+    let defaults = DEFAULT_API_VERSIONS.into_iter().filter(|name| api_versions.contains(*name));
+    let others = api_versions.iter().map(String::as_str).filter(|name| !DEFAULT_API_VERSIONS.contains(name));
+    let items = defaults.chain(others).map(Value::str).collect();
     Value::object(Object::Capabilities {
         kube: Value::object(Object::KubeVersion { version: kube_version.clone(), major, minor }),
-        apis: Value::object(Object::ApiVersions(api_versions.clone())),
+        apis: Value::List(Rc::new(List { elem: Elem::ApiVersions, items })),
         helm: Value::object(Object::HelmVersion { version: helm_version.clone() }),
     })
 }

@@ -44,6 +44,8 @@ pub(crate) enum Elem {
     Int,
     /// Lists of anything: what `chunk` returns.
     Lists,
+    /// The strings of `.Capabilities.APIVersions`. The list has the method `Has`.
+    ApiVersions,
 }
 
 pub(crate) struct List {
@@ -58,6 +60,14 @@ pub(crate) enum MapKind {
     /// An ordinary map for the parent chart, and one with the methods of `.Values` for the subchart.
     SubchartValues,
     Str,
+    /// A nil map of strings, which is `null` in JSON.
+    NilStr,
+}
+
+impl MapKind {
+    pub(crate) fn holds_strings(self) -> bool {
+        matches!(self, Self::Str | Self::NilStr)
+    }
 }
 
 pub(crate) struct Map {
@@ -216,11 +226,12 @@ impl Value {
                 Elem::Str | Elem::NilStr => "[]string",
                 Elem::Int => "[]int",
                 Elem::Lists => "[][]interface {}",
+                Elem::ApiVersions => "common.VersionSet",
             },
             Self::Map(map) => match map.kind {
                 MapKind::Any | MapKind::SubchartValues => "map[string]interface {}",
                 MapKind::Values => "common.Values",
-                MapKind::Str => "map[string]string",
+                MapKind::Str | MapKind::NilStr => "map[string]string",
             },
             Self::Object(object) => object.type_name(),
         }
@@ -259,6 +270,15 @@ impl Value {
     pub(crate) fn is_nil(&self) -> bool {
         matches!(self, Self::Nil)
     }
+
+    /// Whether this is a nil slice or a nil map. Unlike an empty one, it equals `nil` and is encoded as `null`.
+    pub(crate) fn is_nil_collection(&self) -> bool {
+        match self {
+            Self::List(list) => matches!(list.elem, Elem::NilStr | Elem::NilAny),
+            Self::Map(map) => map.kind == MapKind::NilStr,
+            _ => false,
+        }
+    }
 }
 
 /// Whether two values are deeply equal as `reflect.DeepEqual` says, and how many nodes were looked at; `None` when they
@@ -295,6 +315,9 @@ fn equal(a: &Value, b: &Value, depth: usize, fuel: &mut usize) -> Option<bool> {
         (Value::Map(a), Value::Map(b)) => {
             if Rc::ptr_eq(a, b) {
                 return Some(true);
+            }
+            if (a.kind.holds_strings() || b.kind.holds_strings()) && a.kind != b.kind {
+                return Some(false);
             }
             let (a, b) = (a.pairs(), b.pairs());
             if a.len() != b.len() {

@@ -5,9 +5,9 @@ use std::rc::Rc;
 use super::{At, Call, Cause, Exec, Fault, Function, Operand, State, funcs, gofmt};
 use crate::{
     generated::{Frame, intercept},
-    object::Member,
+    object::{Member, has_api_version},
     parse::ast::Expr,
-    value::{Elem, MapKind, Value},
+    value::{Elem, Value},
 };
 
 /// A function, or a method with its receiver inside.
@@ -90,9 +90,14 @@ impl<'t> State<'_, 't, '_> {
                 }
                 Ok(match map.get(name) {
                     Some(value) => Operand::boxed(value),
-                    None if map.kind == MapKind::Str => Operand::of(Value::str("")),
+                    None if map.kind.holds_strings() => Operand::of(Value::str("")),
                     None => Operand::boxed(Value::Nil),
                 })
+            }
+            Value::List(list) if list.elem == Elem::ApiVersions && name == "Has" => {
+                let has =
+                    |call: &mut Call<'_, '_>, args: &[Value]| has_api_version(call, &list.items, funcs::s(args, 0));
+                self.invoke(dot, name, "s", &has, at, args, last)
             }
             Value::Object(object) => match object.member(name) {
                 Some(Member::Field(value)) if !has_args => Ok(Operand::of(value)),
@@ -314,7 +319,7 @@ impl Param {
             Self::Int64 => matches!(value, Value::Int64(_)),
             Self::Bool => matches!(value, Value::Bool(_)),
             Self::Float => matches!(value, Value::Float(_)),
-            Self::Map => matches!(value, Value::Map(map) if map.kind != MapKind::Str),
+            Self::Map => matches!(value, Value::Map(map) if !map.kind.holds_strings()),
             Self::List => {
                 matches!(value, Value::List(list) if matches!(list.elem, Elem::Any | Elem::NilAny))
             }

@@ -6,7 +6,7 @@ use crate::{
     gofmt,
     limits::Limit,
     string::{ByteString, map_utf8},
-    value::{MapKind, Value},
+    value::Value,
 };
 
 pub(super) const FUNCTIONS: &[Entry] = &[
@@ -160,8 +160,7 @@ fn equal(a: &Value, b: &Value) -> Result<bool, Fault> {
         (Value::Float(a), Value::Float(b)) => a == b,
         (Value::Str(a), Value::Str(b)) => a == b,
         _ if ka == Kind::Int => integer(a) == integer(b),
-        (Value::Nil, b) => b.is_nil(),
-        (_, Value::Nil) => false,
+        (Value::Nil, other) | (other, Value::Nil) => other.is_nil() || other.is_nil_collection(),
         (a, b) => {
             if a.kind_name() != b.kind_name() {
                 return Err(Fault::message(format!(
@@ -178,7 +177,7 @@ fn equal(a: &Value, b: &Value) -> Result<bool, Fault> {
                 )));
             }
             match (a, b) {
-                (Value::Object(x), Value::Object(y)) if x.kind_name() != "map" && x.kind_name() != "slice" => {
+                (Value::Object(x), Value::Object(y)) if x.kind_name() != "map" => {
                     std::rc::Rc::ptr_eq(x, y) || x.same(y)
                 }
                 _ => {
@@ -248,7 +247,7 @@ fn index(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
             Value::Str(text) => Value::Int(text.as_bytes()[position(index, text.len())?].into()),
             Value::Bytes(bytes) => Value::Int(bytes[position(index, bytes.len())?].into()),
             Value::Map(map) => match index {
-                Value::Str(key) if map.kind == MapKind::Str => map.get(key).unwrap_or_else(|| Value::str("")),
+                Value::Str(key) if map.kind.holds_strings() => map.get(key).unwrap_or_else(|| Value::str("")),
                 Value::Str(key) => map.get(key).unwrap_or(Value::Nil),
                 Value::Nil => return Err(Fault::message("value is nil; should be of type string")),
                 other => {
@@ -259,8 +258,10 @@ fn index(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
                 (Some(pairs), Value::Str(key)) => pairs
                     .iter()
                     .find(|(name, _)| matches!(name, Value::Str(name) if name == key))
-                    .map_or(Value::Nil, |(_, value)| value.clone()),
-                (Some(pairs), index) => pairs[position(index, pairs.len())?].1.clone(),
+                    .map_or_else(|| Value::Bytes([].into()), |(_, value)| value.clone()),
+                (Some(_), other) => {
+                    return Err(Fault::message(format!("value has type {}; should be string", other.type_name())));
+                }
                 _ => return Err(Fault::message(format!("can't index item of type {}", object.type_name()))),
             },
             Value::Nil => return Err(Fault::message("index of nil pointer")),

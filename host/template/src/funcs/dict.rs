@@ -122,7 +122,8 @@ fn dig(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
             )));
         };
         let map = match &current {
-            Value::Map(map) if current.type_name() == "map[string]interface {}" => map,
+            // Helm rejects `.Values` here, but not the same map as `set` or `merge` return it.
+            Value::Map(map) if !map.kind.holds_strings() => map,
             _ => {
                 return Err(Fault::message(format!(
                     "interface conversion: interface {{}} is {}, not map[string]interface {{}}",
@@ -177,9 +178,17 @@ fn merge(
     call.run.allocate(128)?;
     call.run.changed(target);
     for (key, value) in pairs {
-        match (target.get(&key), &value) {
-            (Some(Value::Map(inner)), Value::Map(source)) if inner.kind != MapKind::Str => {
+        // `.Files` is a map too.
+        let entries = match &value {
+            Value::Object(object) if object.kind_name() == "map" => object.plain(),
+            other => other.clone(),
+        };
+        match (target.get(&key), &entries) {
+            (Some(Value::Map(inner)), Value::Map(source)) if !inner.kind.holds_strings() => {
                 merge(call, &inner, source, overwrite, depth + 1, fuel)?;
+                if inner.len() == 0 && !overwrite && value.is_nil_collection() {
+                    target.set(key, value);
+                }
             }
             (Some(_), _) if overwrite => target.set(key, value),
             (_, Value::Nil) if !overwrite => {}

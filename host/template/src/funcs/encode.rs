@@ -45,7 +45,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("fromJsonArray", "s", |call, args| {
         Ok(match from_json(call, s(args, 0)) {
             Ok(value @ serde_json::Value::Array(_)) => Value::from_json(&value),
-            Ok(serde_json::Value::Null) => Value::list(Vec::new()),
+            Ok(serde_json::Value::Null) => Value::no_items(),
             Ok(other) => Value::list(vec![Value::str(cannot_unmarshal(&other, "[]interface {}"))]),
             Err(message) => Value::list(vec![Value::str(message)]),
         })
@@ -75,7 +75,11 @@ pub(super) const FUNCTIONS: &[Entry] = &[
             Err(message) => Value::list(vec![Value::str(message)]),
         })
     }),
-    ("toToml", "a", |call, args| toml::to_toml(call, any(args, 0))),
+    // Helm answers with the text of the error.
+    ("toToml", "a", |call, args| match toml::to_toml(call, any(args, 0)) {
+        Err(Fault::Message(message)) => call.text(message),
+        other => other,
+    }),
     ("mustToToml", "a", |call, args| toml::to_toml(call, any(args, 0))),
     ("fromToml", "s", |call, args| toml::from_toml(call, s(args, 0))),
     ("b64enc", "s", |call, args| call.text(STANDARD.encode(bytes(args, 0)))),

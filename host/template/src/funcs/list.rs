@@ -164,10 +164,14 @@ fn slice(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         None => default,
     };
     let (from, to) = (bound(1, 0), bound(2, list.len()));
-    match list.get(from..to) {
-        Some(part) => call.list(part.to_vec()),
-        None => Err(Fault::message("reflect.Value.Slice: slice index out of bounds")),
-    }
+    let part = list.get(from..to).ok_or_else(|| Fault::message("reflect.Value.Slice: slice index out of bounds"))?;
+    call.run.items(part.len())?;
+    // A part has the type of the whole.
+    Ok(match any(args, 0) {
+        Value::Bytes(bytes) => Value::Bytes(bytes[from..to].into()),
+        Value::List(whole) => Value::List(Rc::new(List { elem: whole.elem, items: part.to_vec() })),
+        _ => Value::list(part.to_vec()),
+    })
 }
 
 fn concat(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {

@@ -33,6 +33,11 @@ fn dates_follow_go_layouts() {
 #[test]
 fn answers_of_helm_that_the_differential_test_found() {
     for (expression, expected) in [
+        (r#"has "apps/v1" .Capabilities.APIVersions"#, "true"),
+        (r#"without .Capabilities.APIVersions "v1" | first"#, "admissionregistration.k8s.io/v1"),
+        (r#"slice .Capabilities.APIVersions 0 2 | sortAlpha | join ",""#, "admissionregistration.k8s.io/v1,v1"),
+        (r#"(slice .Capabilities.APIVersions 0 1).Has "apps/v1""#, "false"),
+        (r#".Files.Glob "conf/*" | printf "%s""#, "map[conf/a.txt:A]"),
         ("int64 1e20", "-9223372036854775808"),
         (
             r#"printf "%x|%X|%.3x|%.0x|%x" 1.5 0.1 0.1 1.99 0.0"#,

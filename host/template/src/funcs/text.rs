@@ -77,7 +77,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("splitList", "ss", |call, args| call.strings(pieces(call, bytes(args, 1), bytes(args, 0), -1))),
     ("toStrings", "a", |call, args| {
         let parts = strings(call, any(args, 0))?;
-        call.strings(parts)
+        string_list(call, any(args, 0), parts)
     }),
     ("toString", "a", |call, args| {
         let text = call.strval(any(args, 0))?;
@@ -91,9 +91,17 @@ pub(super) const FUNCTIONS: &[Entry] = &[
         }
         let mut parts = strings(call, value)?;
         parts.sort();
-        call.strings(parts)
+        string_list(call, value, parts)
     }),
 ];
+
+/// The strings of `source` as a list. A nil list of strings stays nil.
+fn string_list(call: &mut Call<'_, '_>, source: &Value, parts: Vec<ByteString>) -> Answer {
+    match source {
+        Value::List(list) if list.elem == Elem::NilStr => Ok(source.clone()),
+        _ => call.strings(parts),
+    }
+}
 
 fn trim_all(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     // A set, since both texts can be long.

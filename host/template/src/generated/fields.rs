@@ -106,7 +106,7 @@ impl Fields {
         let mut field = Field { object: object.clone(), path: path.to_owned() };
         // Binary data stays encoded, as `randBytes` returns it.
         if (field.is_secret() || text.starts_with(ENCODED_PEM))
-            && let Ok(Ok(decoded)) = STANDARD.decode(text.replace('\n', "")).map(String::from_utf8)
+            && let Ok(Ok(decoded)) = STANDARD.decode(text.replace(['\r', '\n'], "")).map(String::from_utf8)
         {
             text = decoded;
         }

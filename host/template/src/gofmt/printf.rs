@@ -306,6 +306,9 @@ fn format_value(out: &mut Vec<u8>, spec: &Spec, verb: char, value: &Value, depth
             }
             out.push_char(if go_syntax { '}' } else { ']' });
         }
+        Value::Object(files) if files.kind_name() == "map" => {
+            return format_value(out, spec, verb, &files.plain(), depth);
+        }
         Value::Object(object) => match (object.as_int(), verb) {
             (Some(i), 'd' | 'x' | 'X' | 'o' | 'b') => return format_int(out, spec, verb, i, value),
             _ => return format_str(out, spec, verb, object.display().as_bytes(), value),

@@ -3,7 +3,7 @@
 use super::scalar::{Scalar, is_base60, resolve};
 use crate::{
     json::EncodeError,
-    value::{Elem, VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
+    value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
 };
 
 /// Column behind which a space becomes a line break.
@@ -77,9 +77,7 @@ impl Emitter {
             return Err(EncodeError::TooLarge);
         }
         match value {
-            Value::List(list) if matches!(list.elem, Elem::NilStr | Elem::NilAny) && !self.v3 => {
-                self.inline(place, "null")
-            }
+            _ if value.is_nil_collection() && !self.v3 => self.inline(place, "null"),
             Value::List(list) if list.items.is_empty() => self.inline(place, "[]"),
             Value::Map(map) if map.len() == 0 => self.inline(place, "{}"),
             Value::List(list) => {

@@ -6,6 +6,7 @@ use bstr::ByteVec as _;
 
 use super::{Answer, Call, error_map};
 use crate::{
+    exec::Fault,
     limits::Limit,
     string::map_utf8,
     value::{VALUE_DEPTH_MAX, VALUE_TEXT_MAX, Value},
@@ -14,14 +15,13 @@ use crate::{
 pub(super) fn to_toml(call: &mut Call<'_, '_>, value: &Value) -> Answer {
     let mut out = Vec::new();
     if is_table_list(value) {
-        return call.text("toml: top-level values must be Go maps or structs");
+        return Err(Fault::message("toml: top-level values must be Go maps or structs"));
     }
     let written = if is_table(value) { table(&mut out, &[], value, 0) } else { inline(&mut out, value, 0) };
     match written {
         Ok(()) => call.text(out),
         Err(Problem::TooLarge) => Err(Limit::StringSize.into()),
-        // Helm's `toToml` answers with the text of the error.
-        Err(Problem::Unsupported(message)) => call.text(message),
+        Err(Problem::Unsupported(message)) => Err(Fault::Message(message)),
     }
 }
 
@@ -31,7 +31,7 @@ enum Problem {
 }
 
 fn is_table(value: &Value) -> bool {
-    matches!(value, Value::Map(_))
+    value.kind_name() == "map"
 }
 
 fn is_table_list(value: &Value) -> bool {
@@ -68,10 +68,14 @@ fn table(out: &mut Vec<u8>, path: &[String], value: &Value, depth: usize) -> Res
     if depth > VALUE_DEPTH_MAX || out.len() > VALUE_TEXT_MAX {
         return Err(Problem::TooLarge);
     }
-    let Value::Map(map) = value else { return Ok(()) };
-    let pairs = map.pairs();
+    let mut pairs = match value {
+        Value::Map(map) => map.pairs(),
+        Value::Object(files) => return table(out, path, &files.plain(), depth + 1),
+        _ => return Ok(()),
+    };
+    pairs.retain(|(_, item)| !item.is_nil() && !item.is_nil_collection());
     let indent = "  ".repeat(path.len());
-    for (name, item) in pairs.iter().filter(|(_, item)| !is_table(item) && !is_table_list(item) && !item.is_nil()) {
+    for (name, item) in pairs.iter().filter(|(_, item)| !is_table(item) && !is_table_list(item)) {
         let _ = write!(out, "{indent}{} = ", key(name));
         inline(out, item, depth + 1)?;
         out.push(b'\n');
@@ -139,9 +143,9 @@ fn inline(out: &mut Vec<u8>, value: &Value, depth: usize) -> Result<(), Problem>
             }
             out.push(b'}');
         }
-        Value::Bytes(_) | Value::Object(_) => {
-            inline(out, &Value::str(crate::gofmt::display(value).unwrap_or_default()), depth + 1)?
-        }
+        Value::Bytes(bytes) => inline(out, &Value::ints(bytes.iter().map(|byte| (*byte).into())), depth + 1)?,
+        Value::Object(files) if is_table(value) => inline(out, &files.plain(), depth + 1)?,
+        Value::Object(_) => inline(out, &Value::str(crate::gofmt::display(value).unwrap_or_default()), depth + 1)?,
         Value::Nil => return Err(Problem::Unsupported("toml: cannot encode array with nil element".into())),
     }
     Ok(())
