@@ -4,6 +4,7 @@
 //! versioned like a client's.
 
 mod admit;
+mod bytes;
 mod convert;
 mod delete;
 mod evict;

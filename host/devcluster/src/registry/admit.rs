@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{
-    NAMESPACES, Registry,
+    NAMESPACES, Registry, bytes,
     scale::custom_replicas,
     write::{Options, Validation},
 };
@@ -141,7 +141,7 @@ impl Registry {
         match &resource.custom {
             None => {
                 unknown = builtin::normalise(object, resource.root(), &resource.kind)?;
-                check_bytes(resource, object)?;
+                bytes::normalize(resource, object)?;
                 builtin::default(&resource.group, &resource.kind, object);
             }
             Some(custom) => {
@@ -241,28 +241,6 @@ impl Registry {
             set(definition, &["metadata", "finalizers"], Value::Array(finalizers));
         }
     }
-}
-
-/// Data that is written in base64 must be base64.
-fn check_bytes(resource: &Resource, object: &Value) -> Result<(), ApiError> {
-    let field = match (resource.group.as_str(), resource.kind.as_str()) {
-        ("", "Secret") => "data",
-        ("", "ConfigMap") => "binaryData",
-        _ => return Ok(()),
-    };
-    for (_, value) in object.get(field).and_then(Value::as_object).into_iter().flatten() {
-        let text = value.as_str().unwrap_or_default();
-        if base64::Engine::decode(&base64::engine::general_purpose::STANDARD, text).is_err() {
-            let good = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/');
-            // Where nothing is wrong but the length, it is the last group of four.
-            let place = text.bytes().position(|b| !good(&b)).unwrap_or(text.len() / 4 * 4);
-            let (kind, version) = (&resource.kind, &resource.version);
-            return Err(ApiError::bad_request(format!(
-                "{kind} in version {version:?} cannot be handled as a {kind}: illegal base64 data at input byte {place}"
-            )));
-        }
-    }
-    Ok(())
 }
 
 /// The quality-of-service class of a Pod.

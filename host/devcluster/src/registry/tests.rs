@@ -278,3 +278,14 @@ fn writers_that_race_both_succeed_when_they_name_no_version() {
     let data = registry.get(&resource, "default", "x").unwrap().value["data"].as_object().unwrap().len();
     assert_eq!(data, 100);
 }
+
+#[test]
+fn base64_may_have_line_breaks_and_is_stored_without_them() {
+    let registry = registry();
+    let secret = |text: &str| json!({"metadata": {"generateName": "s-"}, "data": {"a": text}});
+    for text in ["aGVsbG8=\n", "aGVs\r\nbG8=", "aGVsbG9="] {
+        assert_eq!(create(&registry, "Secret", secret(text))["data"]["a"], "aGVsbG8=");
+    }
+    let refusal = try_create(&registry, "Secret", secret("aG\nV bG8=")).err().unwrap().to_value();
+    assert!(json::text(&refusal, &["message"]).ends_with("illegal base64 data at input byte 4"), "{refusal}");
+}

@@ -63,7 +63,8 @@ pub fn secret_data(secret: &Value) -> BTreeMap<&str, Vec<u8>> {
     let entries = |field: &str| {
         secret[field].as_object().into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
     };
-    let data = entries("data").map(|(key, text)| (key, STANDARD.decode(text.replace('\n', "")).unwrap_or_default()));
+    let data =
+        entries("data").map(|(key, text)| (key, STANDARD.decode(text.replace(['\r', '\n'], "")).unwrap_or_default()));
     data.chain(entries("stringData").map(|(key, text)| (key, text.into()))).collect()
 }
 
