@@ -6,6 +6,13 @@ use std::sync::{Arc, Mutex};
 
 use axum::extract::Request;
 use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::PublicKeyData as _;
+use rustls::DigitallySignedStruct;
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use serde_json::{Value, json};
 
 use crate::cli::text;
@@ -166,4 +173,85 @@ async fn an_expired_oidc_token_is_refreshed_once_and_saved() {
     assert!(!folder.join("config.lock").exists());
     std::fs::write(folder.join("config.lock"), "").unwrap();
     assert!(run(folder, "get", &variables).await.contains("config.lock") && folder.join("config.lock").exists());
+}
+
+/// Accepts any client certificate if the client has the key with this public half.
+#[derive(Debug)]
+struct HasKey(SubjectPublicKeyInfoDer<'static>);
+
+impl ClientCertVerifier for HasKey {
+    fn root_hint_subjects(&self) -> &[rustls::DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Err(rustls::Error::HandshakeNotComplete)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        _: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        rustls::crypto::verify_tls13_signature_with_raw_key(message, &self.0, signed, &algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
+        vec![rustls::SignatureScheme::ECDSA_NISTP256_SHA256]
+    }
+}
+
+#[tokio::test]
+async fn a_version_1_client_certificate_is_presented_to_a_verified_server() {
+    let folder = tempfile::tempdir().unwrap();
+    let [server, user] =
+        ["api.example.com", "user"].map(|name| rcgen::generate_simple_self_signed([name.into()]).unwrap());
+    let mut certificate = user.cert.der().to_vec();
+    let version = certificate.windows(5).position(|it| it == [0xa0, 3, 2, 1, 2]).unwrap();
+    certificate[version + 4] = 0;
+    let pem = format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(&certificate));
+    std::fs::write(folder.path().join("user.key"), user.signing_key.serialize_pem()).unwrap();
+    let credentials = json!({"client-certificate-data": STANDARD.encode(pem), "client-key": "user.key"});
+
+    let tls = rustls::ServerConfig::builder()
+        .with_client_cert_verifier(Arc::new(HasKey(user.signing_key.subject_public_key_info().into())))
+        .with_single_cert(vec![server.cert.der().clone()], server.signing_key.serialize_der().try_into().unwrap());
+    let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls.unwrap()));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let (plain, heard) = recorder().await;
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let Ok(mut stream) = acceptor.accept(stream).await else { continue };
+            let mut inner = tokio::net::TcpStream::connect(&plain).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut stream, &mut inner).await });
+        }
+    });
+
+    let get = async |name: &str| {
+        let authority = STANDARD.encode(server.cert.pem());
+        let cluster = json!({"server": url, "tls-server-name": name, "certificate-authority-data": authority});
+        write_kubeconfig(folder.path(), &cluster, &credentials);
+        run(folder.path(), "get --kubeconfig config", &[]).await
+    };
+    let stderr = get("other.example.com").await;
+    assert!(heard.lock().unwrap().is_empty(), "{stderr}");
+    let stderr = get("api.example.com").await;
+    assert_heard(&heard, "GET /", &stderr);
 }

@@ -9,6 +9,7 @@ use kube::config::{AuthInfo, Kubeconfig, KubeconfigError};
 
 use crate::report::Report;
 
+pub(crate) mod client;
 pub(crate) mod oidc;
 
 /// Where the kubeconfig may be, if `--kubeconfig` is `given`.

@@ -10,6 +10,8 @@ use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
 
 use crate::kubeconfig;
+#[doc(hidden)]
+pub use crate::kubeconfig::client::{client, is_unsupported_certificate};
 use crate::report::{Exit, Report};
 
 /// A sandbox whose compiler is this program again, as a child with nothing but its standard streams.
@@ -101,7 +103,7 @@ pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(
 /// `BadKubeconfig`.
 pub async fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Client, String), Report> {
     let (config, words) = kube_config(path, context).await?;
-    Ok((kube::Client::try_from(config).map_err(|error| bad_kubeconfig(&error))?, words))
+    Ok((client(&config)?, words))
 }
 
 fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {

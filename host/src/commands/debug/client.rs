@@ -100,7 +100,16 @@ async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query
     // Before the connection is made: a credential plugin may wait for the user.
     let mut request =
         with_credentials(config, query).await.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &*error))?;
-    let tls = config.rustls_client_config().map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
+    let tls = config.rustls_client_config().map_err(|error| {
+        if barbless_engine::setup::is_unsupported_certificate(&error) {
+            return Report::new(
+                Code::BadKubeconfig.as_str(),
+                "the operator accepts only X.509 version 3 client certificates",
+            )
+            .hint("save the output of `kubectl create token` and pass it with --operator-token-file");
+        }
+        Report::of(Code::BadKubeconfig.as_str(), &error)
+    })?;
     if !tls.client_auth_cert_resolver.has_certs() {
         // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
         request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));

@@ -54,8 +54,7 @@ impl Session {
             config.auth_info.impersonate = Some(user.clone());
             config.auth_info.impersonate_groups = Some(args.as_group.clone());
         }
-        let client =
-            kube::Client::try_from(config.clone()).map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
+        let client = setup::client(&config)?;
         Ok(Self { args: args.clone(), config: Box::new(config), cluster: Cluster::new(client), local: None })
     }
 
