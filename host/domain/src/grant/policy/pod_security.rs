@@ -1,4 +1,5 @@
-//! The Pod Security Standards of Kubernetes 1.34: <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
+//! The Pod Security Standards of Kubernetes 1.34, and what later versions allow in addition:
+//! <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
 
 use std::collections::BTreeSet;
 
@@ -50,6 +51,26 @@ impl PodSecurity {
 pub fn forbidden(pod: &Value) -> BTreeSet<(PodSecurity, String)> {
     let baseline = beyond_baseline(pod).into_iter().map(|it| (PodSecurity::Baseline, it));
     baseline.chain(beyond_restricted(&pod["spec"]).into_iter().map(|it| (PodSecurity::Restricted, it))).collect()
+}
+
+/// How a later version of Kubernetes treats a setting that [`forbidden`] returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Relaxation {
+    /// The first such version, as major and minor.
+    pub(super) since: (u64, u64),
+    /// The first level that still forbids the setting.
+    pub(super) level: Option<PodSecurity>,
+}
+
+pub(super) fn relaxation(pod: &Value, setting: &str) -> Option<Relaxation> {
+    let has_user_namespace = pod["spec"]["hostUsers"] == false;
+    let (since, level) = match setting.split_once('=')? {
+        ("procMount", _) if has_user_namespace => ((1, 35), Some(PodSecurity::Restricted)),
+        ("runAsNonRoot!" | "runAsUser", _) if has_user_namespace => ((1, 35), None),
+        ("sysctl", "net.ipv4.tcp_notsent_lowat" | "net.ipv4.tcp_slow_start_after_idle") => ((1, 37), None),
+        _ => return None,
+    };
+    Some(Relaxation { since, level })
 }
 
 pub(super) fn containers(spec: &Value) -> impl Iterator<Item = &Value> {

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::neighbours::{Answer, ObjectSet, Query, Search, Searcher};
+use super::pod_security::{Relaxation, relaxation};
 use super::references::References;
-use super::{Need, Rule, needs_of, needs_of_change};
+use super::{Need, Requirement, Rule, classes, needs_of, needs_of_change};
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::release::spec::is_create_only;
 use crate::release::{Directives, HOOK_ANNOTATION, HookEvent, Ownership, ReleaseAction, ResourcePolicy};
@@ -19,6 +20,8 @@ pub struct Review<'a> {
     pub(super) needs: BTreeMap<Need, &'a ObjectRef>,
     pub(super) searches: Vec<(Search, &'a ObjectRef)>,
     pub(super) written: ObjectSet,
+    /// For each Pod Security need, the relaxation that applies to all workloads that have it.
+    relaxations: BTreeMap<Need, Option<Relaxation>>,
 }
 
 impl<'a> Review<'a> {
@@ -43,7 +46,7 @@ impl<'a> Review<'a> {
             needs.retain(|need| !need.subject().is_some_and(|it| provided.contains(it)));
             let mut searches = References::of(source, object).searches;
             searches.retain(|it| !matches!(it, Search::Named(target) if provided.contains(target)));
-            review.add(source, needs, searches);
+            review.add(source, object, needs, searches);
         }
         review
     }
@@ -55,23 +58,50 @@ impl<'a> Review<'a> {
         let mut searches = References::of(target, after).searches;
         searches.retain(|it| !old.contains(it));
         let mut review = Self::new(ObjectSet::from_iter([target]));
-        review.add(target, needs_of_change(target, before, after), searches);
+        review.add(target, after, needs_of_change(target, before, after), searches);
         review
     }
 
     fn new(written: ObjectSet) -> Self {
-        Self { needs: BTreeMap::new(), searches: Vec::new(), written }
+        Self { needs: BTreeMap::new(), searches: Vec::new(), written, relaxations: BTreeMap::new() }
     }
 
-    fn add(&mut self, source: &'a ObjectRef, needs: BTreeSet<Need>, searches: Vec<Search>) {
+    fn add(&mut self, source: &'a ObjectRef, object: &Value, needs: BTreeSet<Need>, searches: Vec<Search>) {
         for need in needs {
             let need = match need {
-                Need::Pod(level, setting) => Rule::Pod { workload: workload_name(source), level, setting }.into(),
+                Need::Pod(level, setting) => {
+                    let relaxed = classes::pod_template(&source.gvk, object).and_then(|pod| relaxation(pod, &setting));
+                    let need = Need::from(Rule::Pod { workload: workload_name(source), level, setting });
+                    let shared = self.relaxations.entry(need.clone()).or_insert(relaxed);
+                    *shared = shared.and(relaxed);
+                    need
+                }
                 other => other,
             };
             self.needs.entry(need).or_insert(source);
         }
         self.searches.extend(searches.into_iter().map(|it| (it, source)));
+    }
+
+    /// Whether [`Self::on_kubernetes`] can change the needs.
+    #[must_use]
+    pub fn depends_on_kubernetes_version(&self) -> bool {
+        self.relaxations.values().any(Option::is_some)
+    }
+
+    /// Applies the Pod Security Standards of this version of Kubernetes, if it is later than 1.34.
+    #[must_use]
+    pub fn on_kubernetes(mut self, major: u64, minor: u64) -> Self {
+        for (need, relaxed) in std::mem::take(&mut self.relaxations) {
+            if let Some(relaxed) = relaxed.filter(|it| it.since <= (major, minor))
+                && let Some(source) = self.needs.remove(&need)
+                && let (Some(level), Need::Other(Requirement(Rule::Pod { setting, workload, .. }))) =
+                    (relaxed.level, need)
+            {
+                self.needs.insert(Rule::Pod { level, setting, workload }.into(), source);
+            }
+        }
+        self
     }
 
     /// All needs, each with the first object that has it.

@@ -10,6 +10,7 @@ use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
+use barbless_domain::requirement::Platform;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -92,7 +93,12 @@ impl WriteCheck for OperationCheck {
     }
 }
 
-async fn violations(env: &Environment, grant: &Grant, review: Review<'_>) -> Result<Vec<Violation>, Failure> {
+async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) -> Result<Vec<Violation>, Failure> {
+    if review.depends_on_kubernetes_version()
+        && let Ok(version) = Platform::parse_server_version(&env.cluster.version().await.map_err(cluster_failure)?)
+    {
+        review = review.on_kubernetes(version.major, version.minor);
+    }
     let needs = env.cluster.policy_needs(&env.id, &review).await.map_err(cluster_failure)?;
     let policy = env.instance.grants.policy();
     let mut violations = Vec::new();

@@ -393,3 +393,45 @@ fn the_class_of_a_kind_decides_whether_it_can_be_rendered() {
         assert!(kinds::is_built_in(&gvk) && !kinds::is_cluster_scoped(&gvk), "{gvk}");
     }
 }
+
+#[test]
+fn pod_security_follows_the_version_of_kubernetes() {
+    use crate::grant::policy::PodSecurity::{Baseline, Privileged, Restricted};
+
+    let job = |name: &str, host_users: bool, (key, value): (&str, Value)| {
+        let mut container = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+        let mut pod = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}});
+        let context = if key == "sysctls" { &mut pod } else { &mut container };
+        context[key] = value;
+        let spec =
+            json!({"hostUsers": host_users, "securityContext": pod, "containers": [{"securityContext": container}]});
+        json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"namespace": "shop", "name": name},
+            "spec": {"template": {"spec": spec}}})
+    };
+    let strictest_level = |objects: &[Value], minor| {
+        let targets = Vec::from_iter(objects.iter().map(|it| ObjectRef::of(it).unwrap()));
+        let review = Review::of_manifests(&Vec::from_iter(targets.iter().zip(objects)), &[]).on_kubernetes(1, minor);
+        let is_met = |pod_security: &_| {
+            let policy = Policy { pod_security: *pod_security, ..Policy::default() };
+            review.needs.keys().all(|need| policy.violation((&shop(), &Grant::none()), "x", need, None).is_none())
+        };
+        [Restricted, Baseline].into_iter().find(is_met).unwrap_or(Privileged)
+    };
+    let unmasked = || ("procMount", json!("Unmasked"));
+    for (objects, expected) in [
+        (vec![job("a", false, unmasked())], [Privileged, Baseline, Baseline]),
+        (vec![job("a", true, unmasked())], [Privileged; 3]),
+        // These Jobs share one need.
+        (vec![job("a-1", false, unmasked()), job("a-2", true, unmasked())], [Privileged; 3]),
+        (vec![job("a", false, ("runAsUser", json!(0)))], [Baseline, Restricted, Restricted]),
+        (vec![job("a", false, ("runAsNonRoot", json!(false)))], [Baseline, Restricted, Restricted]),
+        (vec![job("a", true, ("runAsUser", json!(0)))], [Baseline; 3]),
+        (vec![job("a", false, ("privileged", json!(true)))], [Privileged; 3]),
+        (
+            vec![job("a", true, ("sysctls", json!([{"name": "net.ipv4.tcp_notsent_lowat"}])))],
+            [Privileged, Privileged, Restricted],
+        ),
+    ] {
+        assert_eq!([34, 35, 37].map(|minor| strictest_level(&objects, minor)), expected, "{}", objects[0]);
+    }
+}
