@@ -14,6 +14,7 @@ mod deckhouse;
 #[path = "envtest/egress.rs"]
 mod egress;
 mod fixtures;
+mod gitops;
 mod health;
 mod hooks;
 mod hostile;

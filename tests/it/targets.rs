@@ -20,6 +20,7 @@ const SCENARIOS: &[&str] = &[
     "charts::",
     "deckhouse::",
     "fixtures::",
+    "gitops::",
     "health::",
     "hooks::",
     "hostile::",

@@ -339,6 +339,8 @@ spec:
               message: "the field is immutable: change the PackageRepository, or create another Application"
               rule: "(has(self.packageRepositoryName) ? self.packageRepositoryName : 'local') == (has(oldSelf.packageRepositoryName) ? oldSelf.packageRepositoryName : 'local')"
           status:
+            default:
+              observedGeneration: 0
             description: The observed state of an application.
             nullable: true
             properties:

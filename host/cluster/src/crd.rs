@@ -643,6 +643,8 @@ pub struct RepositoryPackage {
 pub fn crds() -> Vec<Value> {
     let mut application = definition(&Application::crd());
     if let Some(Value::Object(schema)) = application.pointer_mut("/spec/versions/0/schema/openAPIV3Schema") {
+        // kstatus, and so Flux, takes an object without a status for ready. Generations start at 1.
+        schema["properties"]["status"]["default"] = json!({"observedGeneration": 0});
         // Names of objects are made of it, and it is a part of an id with dots.
         let most = ApplicationId::NAME_MAX;
         let release = |it: &str| {

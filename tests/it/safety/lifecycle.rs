@@ -134,7 +134,10 @@ async fn a_recreated_application_gets_no_writes_meant_for_the_old_one() {
     assert!(new.ensure_finalizer(&id).await.unwrap());
     assert!(!old.persist_deletion_step(&id, DeletionStep::Finalize).await.unwrap());
     assert!(!old.remove_finalizer(&id).await.unwrap());
-    assert!(cluster.application(&id).await.unwrap().unwrap().application.status.is_none());
+    assert_eq!(
+        stage.object("deckhouse.io/v1alpha1", "Application", "web").await["status"],
+        json!({"observedGeneration": 0})
+    );
     assert!(new.remove_finalizer(&id).await.unwrap());
 }
 

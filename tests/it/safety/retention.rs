@@ -150,7 +150,7 @@ async fn an_application_that_never_resumed_a_kept_release_neither_gets_nor_delet
 
     stage.install("web", "shop", json!({})).await;
     stage.change("web", json!({"deletionPolicy": "Delete"})).await;
-    stage.until("web", "started", |it| !it["status"].is_null()).await;
+    stage.until("web", "started", |it| !it["status"]["summary"].is_null()).await;
     stage.delete("web").await;
     assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
 }
