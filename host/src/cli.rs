@@ -10,6 +10,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 pub mod authoring;
 mod debug;
+mod eject;
 mod health;
 mod history;
 pub mod package;
@@ -19,6 +20,8 @@ pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
+#[doc(hidden)]
+pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use permissions::Permissions;
@@ -70,6 +73,8 @@ pub enum Command {
     /// Inspect the applications of a cluster.
     #[command(flatten)]
     Debug(DebugCommand),
+    /// Hand a release over to Helm: its objects stay and keep running, and its Application is deleted.
+    Eject(Eject),
     /// Serve the web UI on this machine, with the permissions of the kubeconfig, until it is interrupted; the URL is
     /// printed.
     Ui(Ui),

@@ -14,6 +14,7 @@ mod crds;
 mod debug;
 pub(crate) mod dev;
 mod devcluster;
+mod eject;
 mod health;
 mod inspect;
 mod lint;
@@ -50,6 +51,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => health::suite::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(test::command(&args)),
         Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
+        Command::Eject(args) => runtime()?.block_on(eject::command(&args)),
         Command::Ui(args) => runtime()?.block_on(web::command(&args)),
         Command::Runs(args) => runs::runs(&args),
         Command::Logs(args) => runs::logs(&args),

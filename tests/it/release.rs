@@ -10,6 +10,7 @@
 
 mod adoption;
 pub(crate) mod chart;
+mod handover;
 mod helm;
 mod hooks;
 mod host;

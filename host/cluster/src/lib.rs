@@ -88,6 +88,8 @@ pub struct Cluster {
     application_uid: Option<Arc<str>>,
     /// See [`Self::with_verified_hooks`].
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
+    /// See [`Self::with_record_source`].
+    record_source: Option<Arc<str>>,
     /// See [`Self::load_record_key`].
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
@@ -119,6 +121,7 @@ impl Cluster {
             host: None,
             application_uid: None,
             verified_hooks: None,
+            record_source: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
             inner: Arc::new(Inner {

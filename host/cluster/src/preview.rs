@@ -34,8 +34,6 @@ use crate::{Cluster, helm_marks};
 
 /// Field manager of what a release applies.
 const MANAGER: &str = "barbless";
-/// Field manager of Helm.
-const HELM_MANAGER: &str = "helm";
 /// Rounds of settling conflicts: fields that are taken or left may uncover others.
 const SETTLE_ROUNDS: usize = 3;
 
@@ -117,11 +115,12 @@ impl Cluster {
             |it: &ObjectRef| (it.gvk.group.clone(), it.gvk.kind.clone(), it.namespace.clone(), it.name.clone());
         let managed: BTreeSet<_> = plan.previous.iter().map(identity).collect();
         let rules: Vec<Rule> = rules.iter().cloned().chain(conflict::own_rules(&plan.objects)).collect();
-        let hooks_of_helm = match take_over {
-            true => self.hooks_of_helm(&plan.application).await?,
-            false => BTreeSet::new(),
+        let (hooks_of_helm, managers_of_helm) = match take_over {
+            true => (self.hooks_of_helm(&plan.application).await?, self.managers_of_helm(plan).await?),
+            false => (BTreeSet::new(), BTreeSet::new()),
         };
-        let look = Look { cluster: self, application: &plan.application, defined, rules, hooks_of_helm, take_over };
+        let application = &plan.application;
+        let look = Look { cluster: self, application, defined, rules, hooks_of_helm, managers_of_helm, take_over };
         let look = &look;
 
         let mut hooks: BTreeMap<&ObjectRef, (&HelmHook, Vec<HookEvent>)> = BTreeMap::new();
@@ -174,7 +173,9 @@ struct Look<'a> {
     rules: Vec<Rule>,
     /// Objects of hooks that become ours.
     hooks_of_helm: BTreeSet<HookIdentity>,
-    /// The fields that Helm owns become ours before the apply.
+    /// The fields of these managers become ours before the apply.
+    managers_of_helm: BTreeSet<String>,
+    /// Objects with Helm's marks become ours.
     take_over: bool,
 }
 
@@ -284,9 +285,9 @@ impl Look<'_> {
             if let Some((field, wanted)) = strategy {
                 after["spec"][field] = wanted;
             }
-            let managers: &[&str] = if self.take_over { &[MANAGER, HELM_MANAGER] } else { &[MANAGER] };
+            let managers = Vec::from_iter(self.managers_of_helm.iter().map(String::as_str).chain([MANAGER]));
             if let Some(Value::Object(data)) = after.get_mut("data") {
-                for key in stale::secret_keys(gvk, &object, live, managers) {
+                for key in stale::secret_keys(gvk, &object, live, &managers) {
                     data.remove(key);
                 }
             }
@@ -312,7 +313,7 @@ impl Look<'_> {
             let Some(mut conflict) = error.field_conflict(at.object) else {
                 return self.judge(at.object, error, seen);
             };
-            conflict.fields.retain(|it| !(self.take_over && it.manager == HELM_MANAGER));
+            conflict.fields.retain(|it| !self.managers_of_helm.contains(&it.manager));
             if conflict.fields.is_empty() {
                 force = true;
                 continue;

@@ -29,15 +29,19 @@ use crate::request::label;
 mod chart_files;
 mod claimant;
 mod codec;
+mod eject;
 mod fields;
 mod identity;
+mod managers;
 mod manifest;
 mod signature;
+mod sources;
 mod store;
 mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
+pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;
 use signature::Signature;
 pub(crate) use signature::{CurrentKey, RecordKey};
@@ -328,10 +332,14 @@ impl Record {
         })
     }
 
-    /// Packs it, and without what hooks set if it does not fit with that: no release fails for the sake of the process
-    /// after this one. It may still be too large.
+    /// Packs it. If it does not fit, the chart's values are left out, and then what hooks set: no release fails for the sake
+    /// of Helm or of the process after this one. It may still be too large.
     fn fitting(&mut self) -> Result<String, RecordError> {
-        let payload = self.packed()?;
+        let mut payload = self.packed()?;
+        if payload.len() > RECORD_BYTES && !self.chart_values().is_empty() {
+            self.set_chart_values(&Map::new());
+            payload = self.packed()?;
+        }
         if payload.len() <= RECORD_BYTES || self.patches.is_empty() {
             return Ok(payload);
         }
@@ -533,10 +541,7 @@ impl Cluster {
         new: NewRevision<'_>,
         identity: Option<&ReleaseIdentity>,
     ) -> Result<Record, RecordError> {
-        let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
-        if stored.is_empty() {
-            stored = self.stored_in_config_maps(application).await?;
-        }
+        let mut stored = self.stored_anywhere(application).await?;
         if let Some(theirs) = stored.iter().rev().find(|it| !it.ours)
             && !new.take_over
         {

@@ -13,7 +13,7 @@ use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
 use crate::reason::Code;
-use crate::request::{FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use crate::request::{FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
 use crate::values::{SETTINGS, effective_settings, merge};
 
@@ -117,6 +117,9 @@ impl Review {
         let switches = [TAKE_OVER, TAKE_OVER_ALLOW_CHANGES];
         if let Some(key) = switches.into_iter().find(|key| after[*key] == "true" && before[*key] != "true") {
             return Some(field(key));
+        }
+        if !after[TAKE_OVER_FROM].is_null() && after[TAKE_OVER_FROM] != before[TAKE_OVER_FROM] {
+            return Some(field(TAKE_OVER_FROM));
         }
         // After its first successful apply, the release is the Application's own.
         if after[TAKE_OVER] != "true" || !old["status"]["currentVersion"].is_null() || Meta::of(old).deleting {

@@ -54,6 +54,7 @@ pub struct Trust {
     /// Whether `as_requested` covers other namespaces, as it does for modules.
     across_namespaces: bool,
     take_over: bool,
+    take_over_from: Vec<String>,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     extra_interfaces: BTreeSet<Interface>,
@@ -102,6 +103,13 @@ impl Trust {
         self.take_over
     }
 
+    /// Whether the records of a Helm release may be taken from this other namespace. Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn allows_take_over_from(&self, namespace: &str) -> bool {
+        any(&self.take_over_from, namespace)
+    }
+
     /// The same without any HTTP destination.
     #[must_use]
     pub fn without_http(self) -> Self {
@@ -125,7 +133,7 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 11] = [
+        const KEYS: [&str; 12] = [
             "asRequested",
             "permissions",
             "interfaces",
@@ -136,6 +144,7 @@ impl Trust {
             "podSecurity",
             "externalIPs",
             "takeOver",
+            "takeOverFrom",
             "enforcement",
         ];
         let mut reader = Reader::new(document);
@@ -221,6 +230,8 @@ struct Rule {
     external_ips: bool,
     #[serde(default)]
     take_over: bool,
+    #[serde(default)]
+    take_over_from: Vec<String>,
     service_account: Option<String>,
     limits: Option<Value>,
 }
@@ -238,6 +249,7 @@ impl Rule {
             as_approved: self.as_approved,
             across_namespaces: self.as_requested && !self.modules.is_empty(),
             take_over: self.take_over,
+            take_over_from: self.take_over_from,
             permissions: self.permissions,
             interfaces: self.interfaces,
             extra_interfaces: self.extra_interfaces,

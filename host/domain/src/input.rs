@@ -12,7 +12,7 @@ use crate::reason::Code;
 use crate::release::conflict::{self, Rule};
 use crate::release::spec::{CrdPolicy, ReleaseSpec};
 use crate::release::{Plan, rendering};
-use crate::request::{KEEP_SECRETS, ROLLBACK_TO, TAKE_OVER_ALLOW_CHANGES};
+use crate::request::{KEEP_SECRETS, ROLLBACK_TO, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 
 /// What an `Application` or `Module` says.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -45,6 +45,8 @@ pub struct ApplicationOptions {
     pub keeps_secrets: bool,
     /// [`TAKE_OVER_ALLOW_CHANGES`].
     pub adoption_allows_changes: bool,
+    /// [`TAKE_OVER_FROM`].
+    pub take_over_from: Option<String>,
     /// Whether [`ROLLBACK_TO`] is set. Without it, a rollback comes from `spec.autoRollback`.
     pub requests_rollback: bool,
     /// Why a deletion of the object does not uninstall the release.
@@ -63,6 +65,7 @@ impl ApplicationOptions {
             rotations: rendering::rotation_requests(annotations),
             keeps_secrets: is_set(KEEP_SECRETS),
             adoption_allows_changes: is_set(TAKE_OVER_ALLOW_CHANGES),
+            take_over_from: annotations.get(TAKE_OVER_FROM).filter(|it| !it.is_empty()).cloned(),
             requests_rollback: annotations.contains_key(ROLLBACK_TO),
             retention: None,
         }

@@ -29,6 +29,8 @@ mod failures;
 pub mod forecast;
 mod graph;
 mod helm;
+#[doc(hidden)]
+pub mod helm_marks;
 pub mod history;
 mod identity;
 mod names;

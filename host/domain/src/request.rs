@@ -26,6 +26,9 @@ pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
 pub const TAKE_OVER: &str = "packages.deckhouse.io/take-over";
 /// `true`: a take-over may delete or recreate objects, restart Pods and replace Secret data.
 pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow-changes";
+/// Internal. The namespace that has the records of the Helm release to take over, if it is not the application's.
+#[doc(hidden)]
+pub const TAKE_OVER_FROM: &str = "packages.deckhouse.io/take-over-from";
 /// `true`: generated values that no release record has are read back from the existing Secrets.
 pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";
 /// `NAME[/KEY][@TAG]`, separated by commas: the generated values of these Secrets are replaced, once for each item.
@@ -76,6 +79,7 @@ impl Requests {
         if yes(KEEP_SECRETS) {
             retry.push_str(KEEP_SECRETS);
         }
+        retry.push_str(text(TAKE_OVER_FROM).unwrap_or_default());
         retry.push_str(text(ROTATE_SECRETS).unwrap_or_default());
         if let Some(approval) = text(APPROVE_DELETION) {
             // Setting it resumes the waiting operation at once.

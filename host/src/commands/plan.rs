@@ -187,6 +187,7 @@ async fn foresee_with(
         rollback_to: None,
         ..input.desired
     };
+    let cluster = cluster.with_record_source(input.options.take_over_from.as_deref());
     instance.auto_grant = auto_grant;
     instance.approval = reconciler::DeletionApproval::Warn;
     instance.skip_helm_hooks = wish.skip_helm_hooks;

@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
+use super::eject::without_our_marks;
 use super::{HookPhase, HookRun, Record, RecordedHook, chart_files, manifest};
 use crate::limits::RECORD_UNPACKED_BYTES;
 use crate::request::{annotation, label, metadata};
@@ -119,6 +120,28 @@ pub(super) fn update(document: &mut Map<String, Value>, record: &Record) {
             entry.insert("last_run".to_owned(), written.into());
         }
     }
+}
+
+/// The JSON as Helm would have written it, with the manifests of `record` and nothing that is only ours.
+pub(super) fn for_helm(record: &Record) -> Map<String, Value> {
+    let mut document = record.document.clone();
+    update(&mut document, record);
+    document.remove(OURS);
+    if let Some(Value::Object(chart)) = document.get_mut("chart") {
+        chart.insert("files".to_owned(), json!([]));
+    }
+    let mut text = String::new();
+    for ReleaseObject { object, source, .. } in &record.objects {
+        manifest::write(&mut text, source, &without_our_marks(object));
+    }
+    document.insert("manifest".to_owned(), text.into());
+    for RecordedHook { hook, at, .. } in &record.hooks {
+        if let Some(Value::Object(entry)) = document.get_mut("hooks").and_then(|hooks| hooks.get_mut(*at)) {
+            let text = manifest::document(&hook.source, &without_our_marks(&hook.object));
+            entry.insert("manifest".to_owned(), text.into());
+        }
+    }
+    document
 }
 
 fn set_time(map: &mut Map<String, Value>, field: &str, time: Option<Timestamp>) {

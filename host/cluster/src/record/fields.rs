@@ -23,6 +23,14 @@ mod tests;
 #[must_use]
 pub fn adopt_fields(object: &Value, from: &[&str], to: &str) -> Option<Value> {
     let version = metadata(object, "resourceVersion")?;
+    Some(json!([
+        {"op": "replace", "path": "/metadata/managedFields", "value": moved_fields(object, from, to)?},
+        {"op": "replace", "path": "/metadata/resourceVersion", "value": version},
+    ]))
+}
+
+/// The `metadata.managedFields` that [`adopt_fields`] writes.
+pub(super) fn moved_fields(object: &Value, from: &[&str], to: &str) -> Option<Vec<Value>> {
     let entries = object.pointer("/metadata/managedFields")?.as_array()?;
     let text = |entry: &Value, field: &str| entry.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
     let is_of = |entry: &Value, managers: &[&str], operations: &[&str]| {
@@ -52,10 +60,7 @@ pub fn adopt_fields(object: &Value, from: &[&str], to: &str) -> Option<Value> {
     adopted["fieldsType"] = "FieldsV1".into();
     adopted["fieldsV1"] = fields.into();
     left.insert(0, adopted);
-    Some(json!([
-        {"op": "replace", "path": "/metadata/managedFields", "value": left},
-        {"op": "replace", "path": "/metadata/resourceVersion", "value": version},
-    ]))
+    Some(left)
 }
 
 /// Adds a set of fields to another.

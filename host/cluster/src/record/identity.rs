@@ -7,7 +7,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::release::{ReleaseIdentity, ReleaseObject, ReleaseStatus};
 use barbless_domain::values::Patches;
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use super::{Record, RecordError, chart_files, store};
 use crate::Cluster;
@@ -22,12 +22,29 @@ impl Record {
     pub(super) fn set_identity(&mut self, identity: &ReleaseIdentity) {
         chart_files::write(&mut self.document, FILE, Some(&json!(identity)));
         chart_files::write(&mut self.document, ORIGIN_FILE, Some(&json!(self.revision)));
+        self.set_chart_values(&identity.chart_values);
+    }
+
+    /// Internal. The default values of its chart.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn chart_values(&self) -> Map<String, Value> {
+        self.document.get("chart").and_then(|chart| chart["values"].as_object()).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn set_chart_values(&mut self, values: &Map<String, Value>) {
+        if let Some(Value::Object(chart)) = self.document.get_mut("chart") {
+            chart.insert("values".to_owned(), values.clone().into());
+        }
     }
 
     /// The identity as of this revision. The current one is [`Self::identity_of`] the history.
     #[must_use]
     pub fn identity(&self) -> Option<ReleaseIdentity> {
-        chart_files::read(&self.document, FILE).filter(|_| !self.has_templates())
+        let mut identity: ReleaseIdentity =
+            chart_files::read(&self.document, FILE).filter(|_| !self.has_templates())?;
+        identity.chart_values = self.chart_values();
+        Some(identity)
     }
 
     /// The records that we wrote or Helm copied, with the most recent state first.
@@ -126,6 +143,10 @@ impl Cluster {
         let bytes = updated.fitting()?.len();
         if bytes > RECORD_BYTES {
             return Err(RecordError::TooLarge { bytes, largest: record.largest() });
+        }
+        // The only difference was something that does not fit.
+        if updated == *record {
+            return Ok(());
         }
         *record = updated;
         self.store(record, store::Hold::Keep, now).await

@@ -1,7 +1,8 @@
 //! Releases that Helm installed, 3 or 4: found, and made ours on request.
 //!
 //! Their records get our labels, so that history and rollback reach them, and keep everything that Helm wrote. Records in
-//! ConfigMaps become Secrets, the form that Helm itself prefers. Helm's marks on objects tell whose they are; the fields
+//! ConfigMaps or in another namespace are moved into Secrets of the release's namespace.
+//! Helm's marks on objects tell whose they are; the fields
 //! that it owns are taken over by [`super::adopt_fields`]. Objects of hooks have no marks: they are Helm's if its records
 //! name them as hooks, and nobody else claims them. They get our label, so that the next run of the hook finds them ours,
 //! whenever that is.
@@ -10,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE};
 use barbless_domain::release::{Directives, InventoryItem, Ownership, Plan};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,10 +26,6 @@ use crate::error::Error;
 use crate::limits::CONFLICT_RETRIES;
 use crate::release::foreign_owner;
 use crate::request::{Target, annotation, label, metadata};
-
-const RELEASE_NAME: &str = "meta.helm.sh/release-name";
-const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
-const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 
 /// A release that Helm installed.
 #[derive(Debug, Clone, PartialEq)]
@@ -87,10 +85,7 @@ impl Cluster {
     /// If the API server refuses or does not answer. With the reason `ReleaseOfOtherNamespace` if the records of this name
     /// were copied from another namespace.
     pub async fn helm_release(&self, application: &ApplicationId) -> Result<Option<HelmRelease>, Error> {
-        let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
-        if stored.is_empty() {
-            stored = self.stored_in_config_maps(application).await?;
-        }
+        let stored = self.stored_anywhere(application).await?;
         store::check_not_copied(application, &stored)?;
         let mut records: Vec<Record> = stored.into_iter().filter(|it| !it.ours).filter_map(|it| it.record).collect();
         for record in &mut records {
@@ -119,10 +114,7 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub(crate) async fn hooks_of_helm(&self, application: &ApplicationId) -> Result<BTreeSet<HookIdentity>, Error> {
-        let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
-        if stored.is_empty() {
-            stored = self.stored_in_config_maps(application).await?;
-        }
+        let stored = self.stored_anywhere(application).await?;
         let mut hooks = BTreeSet::new();
         for mut record in stored.into_iter().filter_map(|it| it.record).filter(|record| record.written_by_helm) {
             self.place(&mut record).await?;
@@ -136,7 +128,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer, or other writers win each of several races.
-    pub(crate) async fn adopt_hooks(&self, plan: &Plan, manager: &str) -> Result<(), Error> {
+    pub(crate) async fn adopt_hooks(&self, plan: &Plan, from: &[&str], manager: &str) -> Result<(), Error> {
         let hooks = plan.all_hooks();
         if hooks.is_empty() {
             return Ok(());
@@ -145,13 +137,19 @@ impl Cluster {
         for hook in hooks {
             let is_release = Directives::of(&hook.object).ownership == Ownership::Release;
             if is_release && of_helm.contains(&hook_identity(&hook.target)) {
-                self.adopt_hook(&plan.application, &hook.target, manager).await?;
+                self.adopt_hook(&plan.application, &hook.target, from, manager).await?;
             }
         }
         Ok(())
     }
 
-    async fn adopt_hook(&self, application: &ApplicationId, target: &ObjectRef, manager: &str) -> Result<(), Error> {
+    async fn adopt_hook(
+        &self,
+        application: &ApplicationId,
+        target: &ObjectRef,
+        from: &[&str],
+        manager: &str,
+    ) -> Result<(), Error> {
         let resource = match self.resolve(&target.gvk).await {
             Err(Error::KindNotServed { .. }) => return Ok(()),
             resolved => resolved?,
@@ -162,7 +160,7 @@ impl Cluster {
             if foreign_owner(application, target, &live, true).is_some() {
                 return Ok(());
             }
-            let Some(live) = self.adopt_fields(target, &["helm"], manager).await? else { return Ok(()) };
+            let Some(live) = self.adopt_fields(target, from, manager).await? else { return Ok(()) };
             if label(&live, INSTANCE_LABEL).is_some() {
                 return Ok(());
             }
@@ -179,14 +177,6 @@ impl Cluster {
         Err(Error::Contended { action: "patch", object: target.to_string(), attempts: CONFLICT_RETRIES })
     }
 
-    /// The records that Helm keeps in ConfigMaps when told so, oldest first.
-    pub(super) async fn stored_in_config_maps(&self, application: &ApplicationId) -> Result<Vec<Stored>, Error> {
-        let labels = store::anybodys(application);
-        let maps = self.list(&core_kind("ConfigMap"), Some(application.namespace()), &labels).await?;
-        let maps = maps.into_iter().filter(|map| map.pointer("/data/release").is_some()).collect();
-        self.decoded(application, maps).await
-    }
-
     /// Makes a record of Helm one of ours.
     pub(super) async fn adopt_record(
         &self,
@@ -200,7 +190,9 @@ impl Cluster {
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
         let ours = json!({INSTANCE_LABEL: application.label(), PACKAGE_LABEL: package});
-        if holder.get("kind").and_then(Value::as_str) != Some("ConfigMap") {
+        let is_secret = holder["kind"] != "ConfigMap";
+        let namespace = metadata(holder, "namespace").unwrap_or(&target.namespace).to_owned();
+        if is_secret && namespace == target.namespace {
             self.merge_in(&at, MANAGER, &json!({"metadata": {"labels": ours}})).await?;
             return Ok(());
         }
@@ -210,19 +202,25 @@ impl Cluster {
             labels.insert("modifiedAt".to_owned(), now.as_second().to_string().into());
         }
         let payload = holder.pointer("/data/release").and_then(Value::as_str).unwrap_or_default();
+        let payload = if is_secret { payload.to_owned() } else { STANDARD.encode(payload) };
         let secret = json!({
             "apiVersion": "v1", "kind": "Secret", "type": SECRET_TYPE,
             "metadata": {"name": codec::secret_name(application, stored.revision), "namespace": target.namespace, "labels": labels},
-            "data": {"release": STANDARD.encode(payload)},
+            "data": {"release": payload},
         });
         match self.create_in(&at, MANAGER, &secret).await {
-            // A take-over that was cut off got this far.
-            Err(error) if error.is_already_exists() => {}
+            // An interrupted take-over may have got this far. The original is deleted only if this is its copy.
+            Err(error) if error.is_already_exists() => {
+                if self.get_in(&at).await?.is_none_or(|found| found["data"] != secret["data"]) {
+                    return Err(RecordError::Occupied { application: application.clone(), object: Box::new(target) });
+                }
+            }
             created => drop(created?),
         }
-        let map = ObjectRef { gvk: core_kind("ConfigMap"), ..target };
-        let resource = self.resolve(&map.gvk).await?;
-        let at = Target { resource: &resource, object: &map };
+        let gvk = core_kind(if is_secret { "Secret" } else { "ConfigMap" });
+        let original = ObjectRef { gvk, namespace, ..target };
+        let resource = self.resolve(&original.gvk).await?;
+        let at = Target { resource: &resource, object: &original };
         let uid = metadata(holder, "uid");
         self.delete_in(&at, barbless_domain::operation::Propagation::Background, uid).await?;
         Ok(())

@@ -16,6 +16,7 @@ use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
 use crate::error::{Error, FieldConflict};
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, SERVED_WAIT, SIGHT};
+use crate::record::helm_managers;
 use crate::request::{Target, metadata};
 
 /// Manager of the replicas that an object got when it was created.
@@ -182,7 +183,8 @@ impl Run<'_> {
         let mut force = false;
         let mut is_stale = before.is_some_and(|live| {
             // In a take-over, `before` was read while Helm still owned the fields.
-            !stale::secret_keys(&target.gvk, object, live, &[manager, "helm"]).is_empty()
+            let managers = Vec::from_iter(helm_managers(self.application(), live).chain([manager.as_str()]));
+            !stale::secret_keys(&target.gvk, object, live, &managers).is_empty()
                 || stale::strategy(&target.gvk, object, live).is_some()
         });
         let outcome = |after: &Value| match before {

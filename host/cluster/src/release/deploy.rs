@@ -208,13 +208,17 @@ impl Cluster {
 
     /// Gives our manager the fields that Helm has of the objects of a plan, and makes ours what Helm's hooks left.
     async fn adopt(&self, plan: &Plan, manager: &str) -> Result<(), crate::error::Error> {
-        for object in plan.objects.iter().chain(&plan.definitions) {
-            match self.adopt_fields(&object.target, &["helm"], manager).await {
+        let managers = self.managers_of_helm(plan).await?;
+        let from = Vec::from_iter(managers.iter().map(String::as_str));
+        // The objects come last: after an interruption, only they can show who the managers were.
+        self.adopt_hooks(plan, &from, manager).await?;
+        for object in plan.definitions.iter().chain(&plan.objects) {
+            match self.adopt_fields(&object.target, &from, manager).await {
                 Ok(_) | Err(crate::error::Error::KindNotServed { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
-        self.adopt_hooks(plan, manager).await
+        Ok(())
     }
 
     /// Carries a plan out while the record gives signs of life and is told of hooks. Says how the plan ended.

@@ -560,8 +560,8 @@ reasons! {
         RollbackUndoesRotation(Failed,
             "The rollback would restore generated values that have since been rotated.")
             .fix("Set the version and settings of that revision instead."),
-        TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt.")
-            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant."),
+        TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
+            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`."),
         TooManyObjects(Failed, "The release has more objects than the limit."),
         UninstallTimedOut(Failed, "Deleted objects still exist after the timeout.")
             .fix("Check the controllers behind their finalizers."),

@@ -3,10 +3,11 @@
 use crate::event::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
-use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES};
+use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 
 mod changes;
 mod pins;
+mod rejection;
 mod values;
 mod verdict;
 
@@ -26,11 +27,22 @@ pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(
     let Some(first) = marked.first().filter(|_| !allows_changes) else { return Ok(()) };
     let others = if marked.len() > 1 { format!(" and {} more objects", marked.len() - 1) } else { String::new() };
     let message = format!(
-        "Helm installed {first}{others}, but its release records are not in this namespace: the values and generated \
-         passwords of that release are unknown"
+        "Helm installed {first}{others}, but its release records were not found: the values and generated passwords of \
+         that release are unknown"
     );
     Err(Code::AdoptionBlocked.failure(message).hint(format!(
-        "copy the release's Secrets sh.helm.release.v1.* into this namespace; or put its values into spec.settings, \
-         and set the annotations {KEEP_SECRETS} and {TAKE_OVER_ALLOW_CHANGES} to \"true\""
+        "if the Secrets sh.helm.release.v1.* are in another namespace, name it in the annotation {TAKE_OVER_FROM}; or put \
+         the release's values into spec.settings, and set the annotations {KEEP_SECRETS} and {TAKE_OVER_ALLOW_CHANGES} to \"true\""
     )))
+}
+
+/// Internal. The denial of a take-over from a namespace that the grant does not list.
+#[doc(hidden)]
+#[must_use]
+pub fn source_not_granted(namespace: &str) -> Failure {
+    let message = format!("the grant does not allow taking release records from namespace {namespace:?}");
+    Code::TakeOverForbidden.failure(message).hint(format!(
+        "add that namespace to `takeOverFrom` in the package's grant in the operator's configuration, or remove the \
+         annotation {TAKE_OVER_FROM}"
+    ))
 }

@@ -65,6 +65,19 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub claim_templates: BTreeSet<String>,
+    /// Internal. Whether its objects get [Helm's marks](super::helm_marks). Adding them later would be an upgrade.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_helm_marks: bool,
+    /// Internal. The names of the package's own hooks. Absent in the records of 0.1.1 and earlier.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_hooks: Option<Vec<String>>,
+    /// Internal. The values beneath the settings, for `helm upgrade --reuse-values`. They are stored where Helm stores the
+    /// defaults of a chart. They are not signed, and no render reads them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub chart_values: Map<String, Value>,
 }
 
 impl ReleaseIdentity {
@@ -87,6 +100,9 @@ impl ReleaseIdentity {
             module_repository: None,
             own_definitions: BTreeMap::new(),
             claim_templates: BTreeSet::new(),
+            has_helm_marks: false,
+            package_hooks: None,
+            chart_values: Map::new(),
         }
     }
 

@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::input::Intent;
+use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseIdentity;
@@ -90,6 +91,17 @@ impl Packages {
             let digest = digest(&empty);
             Computed { settings: Arc::clone(&empty), values: empty, digest: digest.clone(), settings_digest: digest }
         })
+    }
+
+    /// What Helm needs beneath the settings to render the same objects: the chart's defaults, and what hooks have set.
+    pub(crate) fn chart_values(&self, package: &Package) -> serde_json::Map<String, Value> {
+        if self.env.id.is_module() || package.source.get(CHART).is_none() {
+            serde_json::Map::new()
+        } else if package.uses_helm_values() && self.patches().is_empty() {
+            package.static_values.clone()
+        } else {
+            self.documents().values.as_object().cloned().unwrap_or_default()
+        }
     }
 
     /// What hooks have set in the values.

@@ -6,7 +6,7 @@ use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
 
@@ -39,11 +39,29 @@ pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Re
     }
 }
 
+/// The other namespace that a take-over is asked to get Helm's records from.
+fn requested_source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str> {
+    intent.options.take_over_from.as_deref().filter(|it| intent.desired.take_over && *it != env.id.namespace())
+}
+
+/// The same, if the grant allows it.
+pub(crate) fn source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str> {
+    requested_source(env, intent).filter(|it| env.instance.grants.allows_take_over_from(it))
+}
+
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
-    let cluster = &env.cluster;
     intent.options.release.check_name(&env.id)?;
+    let source = source(env, intent);
+    let cluster = env.cluster.with_record_source(source);
     let mut history = history(env, intent).await?;
+    // The grant is needed only until the records are moved.
+    if let Some(denied) = requested_source(env, intent).filter(|_| source.is_none())
+        && history.iter().all(|it| it.written_by_helm)
+        && !intent.is_uninstalling()
+    {
+        return Err(adoption::source_not_granted(denied));
+    }
     if history.iter().all(|it| it.written_by_helm)
         && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
     {
@@ -64,6 +82,7 @@ pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) ->
         }
         history.extend(theirs.records);
         history.sort_by_key(|record| record.revision);
+        history.dedup_by_key(|record| record.revision);
     }
     Ok(history)
 }

@@ -59,6 +59,8 @@ struct Annotations {
     take_over: Option<String>,
     #[serde(rename = "packages.deckhouse.io/take-over-allow-changes")]
     take_over_allow_changes: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/take-over-from")]
+    take_over_from: Option<String>,
     #[serde(rename = "packages.deckhouse.io/approve-deletion")]
     approve_deletion: Option<String>,
     #[serde(rename = "packages.deckhouse.io/field-conflicts")]

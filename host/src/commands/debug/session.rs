@@ -25,8 +25,8 @@ use crate::cli::Connection;
 
 pub(crate) struct Session {
     pub(super) args: Connection,
-    pub(super) config: Box<kube::Config>,
-    pub(super) cluster: Cluster,
+    pub(crate) config: Box<kube::Config>,
+    pub(crate) cluster: Cluster,
     /// Answers in place of an operator.
     local: Option<Arc<dyn Replica>>,
 }
@@ -118,7 +118,7 @@ impl Session {
     }
 
     /// Within `--request-timeout`.
-    pub(super) fn within<T>(
+    pub(crate) fn within<T>(
         &self,
         work: impl Future<Output = Result<T, Report>>,
     ) -> impl Future<Output = Result<T, Report>> {

@@ -94,6 +94,13 @@ impl GeneratedValues {
         })
     }
 
+    /// Internal. The `SECRET/KEY` entries that have one of them.
+    #[doc(hidden)]
+    pub fn secret_keys(&self) -> BTreeSet<String> {
+        let fields = self.entries.iter().filter(|entry| !entry.dormant).flat_map(Entry::field_names);
+        fields.filter_map(Field::secret_key).map(|(secret, key)| format!("{secret}/{key}")).collect()
+    }
+
     /// When the next certificate is due for renewal, in milliseconds since 1970.
     pub fn next_renewal_unix_ms(&self) -> Option<i64> {
         let used = self.entries.iter().filter(|it| !it.dormant && it.fields.as_ref().is_none_or(|it| !it.is_empty()));

@@ -29,9 +29,11 @@ impl Adoption<'_> {
     /// Whether only the owner of the release changes. Upgrade hooks then have no reason to run.
     #[must_use]
     pub fn skips_hooks(&self, package: &Package) -> bool {
+        // Flux appends the digest or the commit of its source as build metadata.
+        let version = package.manifest.version.to_string();
         !self.allows_changes
             && self.is_deployed
-            && self.chart.1.trim_start_matches('v') == package.manifest.version.to_string()
+            && self.chart.1.trim_start_matches('v').split('+').next() == version.split('+').next()
     }
 
     /// Judges a plan by its dry run.
@@ -112,13 +114,20 @@ fn obstacle(object: &Foreseen) -> Option<(String, String)> {
                 format!("an immutable field would change; the differences are in {}", changed_fields(object)),
                 "use the chart version and values that Helm installed, or delete the object so that it is recreated",
             ),
-            _ => (
-                format!(
-                    "the API server rejects the change ({reason}); the differences are in {}",
-                    changed_fields(object)
+            _ => match super::rejection::causes(message).as_slice() {
+                [] => (
+                    format!(
+                        "the API server rejects the change ({reason}); the differences are in {}",
+                        changed_fields(object)
+                    ),
+                    "check spec.settings, and that the operator may patch the object",
                 ),
-                "check spec.settings, and that the operator may patch the object",
-            ),
+                causes => (
+                    format!("the API server rejects the change ({reason}): {}", causes.join(", ")),
+                    "correct these fields with `helm upgrade` first, or in spec.settings; server-side apply rejects \
+                     duplicate list entries and unknown fields that client-side apply accepts",
+                ),
+            },
         },
         _ => return None,
     };

@@ -16,6 +16,7 @@ use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::records;
 
 impl Handle {
     /// Whether the active package has lost its approval.
@@ -77,6 +78,7 @@ impl Handle {
             Arc::new(Services { library: parts.env.services.library.clone(), ..Services::clone(&temporary) });
         let desired = Desired { rollback_to: None, recorded: Recorded::default(), ..desired.clone() };
         let take_over = desired.take_over;
+        let cluster = cluster.with_record_source(records::source(&parts.env, &app.intent()));
         let input = ApplicationInput { desired, options: Arc::unwrap_or_clone(app.intent().options) };
         let mut run = Box::pin(dry_run(services, instance, input)).await;
         let foreseen = match &run.planned {

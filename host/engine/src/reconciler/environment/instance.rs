@@ -62,6 +62,15 @@ impl Grants {
         if let Self::Configured(trust) = self { trust.policy() } else { Policy::audit() }
     }
 
+    /// Whether Helm's records may be taken from another namespace. A local command is limited by its user's RBAC instead.
+    pub(crate) fn allows_take_over_from(&self, namespace: &str) -> bool {
+        match self {
+            Self::AsAsked => true,
+            Self::Fixed(_) => false,
+            Self::Configured(trust) => trust.allows_take_over_from(namespace),
+        }
+    }
+
     /// The limits that result from these flags and the grant.
     #[must_use]
     pub fn limits(&self, flags: LimitOverrides) -> LimitOverrides {

@@ -7,7 +7,8 @@ use barbless_domain::input::Intent;
 use barbless_domain::release::adoption::{self, Adoption};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
 
-use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::records;
 
 /// The adoption that the next apply would be, if it is one.
 pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adoption<'a>> {
@@ -21,13 +22,13 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
 
 /// Tries the plan with dry runs, and lets the adoption judge the result.
 pub(crate) async fn check(
-    cluster: &Cluster,
+    env: &Environment,
     intent: &Intent,
     adoption: &Adoption<'_>,
     plan: &Plan,
 ) -> Result<(), Failure> {
     let rules = conflict::read(&intent.desired.field_conflicts)?;
-    let dry_run = Cluster::new(harmless(cluster.client().clone()));
+    let dry_run = Cluster::new(harmless(env.cluster.client().clone())).with_record_source(records::source(env, intent));
     adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
 }
 

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::progress::reporting_options;
 use super::{Release, executor, lasting};
-use crate::reconciler::health;
+use crate::reconciler::{health, records};
 
 /// Applies the plan that was made last.
 pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
@@ -80,7 +80,8 @@ pub(crate) async fn deploy(
     let deadline = intent.options.release.timeout.unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = rules;
-    let result = Box::pin(executor::deploy(&release.env.cluster, admitted, revision, identity, options)).await;
+    let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
+    let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
     result.map_err(deploy_failure)?;
     release.cache().lasting = Some(lasting(plan.inventory()));

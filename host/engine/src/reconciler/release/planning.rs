@@ -153,6 +153,12 @@ pub(crate) async fn planned(
     let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
     (identity.generated_values, identity.render) = (Some(serde_json::json!(made.generated)), made.context);
     apply_pins(&identity.pinned_annotations, &mut made.objects);
+    identity.has_helm_marks |= package.package.uses_helm_values() && (!is_stored || adoption.is_some());
+    if identity.has_helm_marks {
+        release::helm_marks::add(id, &mut made.objects);
+    }
+    identity.package_hooks = Some(package.hooks.iter().map(|it| it.name().to_owned()).collect());
+    identity.chart_values = release.packages.chart_values(&package.package);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
         application: &release.env.id,
@@ -188,7 +194,7 @@ pub(crate) async fn planned(
     let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
     release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
     if let Some(adoption) = adoption {
-        Box::pin(adoption::check(cluster, intent, &adoption, &plan)).await?;
+        Box::pin(adoption::check(&release.env, intent, &adoption, &plan)).await?;
     } else if take_over && deployed.is_none() {
         Box::pin(adoption::check_unrecorded(cluster, intent, &plan)).await?;
     }
@@ -243,7 +249,13 @@ pub(crate) async fn render(
             // What is in the cluster is the last release, not what was just rendered.
             health::watch(&release.health, intent, &last.digest, &last.objects);
         }
-        keep_state(release, last, (unchanged || held).then_some(&planned.identity)).await;
+        let mut identity = (unchanged || held).then(|| planned.identity.clone());
+        // The values belong to the settings and the version of the record. Only missing ones are filled in.
+        let recorded = last.chart_values();
+        if let Some(identity) = identity.as_mut().filter(|_| !unchanged || !recorded.is_empty()) {
+            identity.chart_values = recorded;
+        }
+        keep_state(release, last, identity.as_ref()).await;
     }
     let published = release.packages.computed().filter(|_| unchanged).map(|computed| {
         let mut data = release.packages.data();

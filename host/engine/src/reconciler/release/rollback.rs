@@ -207,6 +207,7 @@ async fn apply_rollback(
     let mut identity = Record::identity_of(history);
     if let Some(identity) = &mut identity {
         identity.requested_permissions = Some(proposal.origin.requested.clone());
+        identity.chart_values = target.chart_values();
     }
     deploy(release, intent, &admitted, revision, identity, rules, token).await
 }

@@ -1,0 +1,81 @@
+//! Finds the records of a Helm release: in Secrets or ConfigMaps, in the release's namespace or in another.
+//!
+//! An adoption moves them into Secrets of the release's namespace one by one, so after an interruption they are in two places.
+
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
+
+use super::Record;
+use super::store::{self, Stored, core_kind};
+use crate::Cluster;
+use crate::error::{ApiError, Error};
+
+impl Cluster {
+    /// Internal. The same connection, on which a take-over also looks for Helm's records in this namespace, and moves them.
+    /// The caller checks the grant.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_record_source(&self, namespace: Option<&str>) -> Self {
+        Self { record_source: namespace.map(Into::into), ..self.clone() }
+    }
+
+    /// All records of the release, ours and Helm's, oldest first.
+    pub(super) async fn stored_anywhere(&self, application: &ApplicationId) -> Result<Vec<Stored>, Error> {
+        let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
+        // Once we have written a revision, everything has been moved.
+        if stored.iter().any(|it| it.ours && !it.record.as_ref().is_some_and(Record::is_rendered_by_helm)) {
+            return Ok(stored);
+        }
+        if stored.iter().all(|it| it.ours) {
+            merge(&mut stored, self.stored_in(application, "ConfigMap", application.namespace()).await?);
+        }
+        let Some(source) = self.record_source.as_deref().filter(|it| *it != application.namespace()) else {
+            return Ok(stored);
+        };
+        for kind in ["Secret", "ConfigMap"] {
+            let mut found = self.stored_in(application, kind, source).await?;
+            // Only a record that names this release and its namespace can be read. Others are not this tenant's.
+            found.retain(|it| !it.ours && it.record.is_some());
+            if found.is_empty() {
+                continue;
+            }
+            if stored.iter().any(|it| !it.ours) {
+                return Err(two_histories(application, source));
+            }
+            merge(&mut stored, found);
+            break;
+        }
+        Ok(stored)
+    }
+
+    async fn stored_in(&self, application: &ApplicationId, kind: &str, namespace: &str) -> Result<Vec<Stored>, Error> {
+        let mut holders = self.list(&core_kind(kind), Some(namespace), &store::anybodys(application)).await?;
+        holders.retain(|it| it.pointer("/data/release").is_some());
+        if holders.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.decoded(application, holders).await
+    }
+}
+
+/// A revision that is in both places still has to be deleted where it came from.
+fn merge(stored: &mut Vec<Stored>, unmoved: Vec<Stored>) {
+    stored.retain(|moved| unmoved.iter().all(|it| it.revision != moved.revision));
+    stored.extend(unmoved);
+    stored.sort_by_key(|it| it.revision);
+}
+
+fn two_histories(application: &ApplicationId, source: &str) -> Error {
+    Error::Api(Box::new(ApiError {
+        action: "adopt",
+        object: format!("Helm release {application}"),
+        code: 409,
+        reason: Code::AdoptionBlocked.as_str().to_owned(),
+        message: format!(
+            "it has records in both '{}' and '{source}'. Compare them with `helm history`, and delete the outdated ones",
+            application.namespace()
+        ),
+        causes: Vec::new(),
+        in_doubt: false,
+    }))
+}
