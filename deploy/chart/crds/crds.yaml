@@ -143,6 +143,43 @@ spec:
                 maxLength: 128
                 minLength: 1
                 type: string
+              release:
+                description: How the Helm release is named and applied.
+                nullable: true
+                properties:
+                  crds:
+                    description: What happens to the objects in `crds/`.
+                    enum:
+                    - Skip
+                    - Create
+                    - Replace
+                    nullable: true
+                    type: string
+                  name:
+                    description: >-
+                      Name of the Helm release, and `.Release.Name`. Immutable. Defaults to the name
+                      of the Application.
+                    maxLength: 53
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  skipSchemaValidation:
+                    description: Whether to skip the check of the values against `values.schema.json`.
+                    nullable: true
+                    type: boolean
+                  timeout:
+                    description: Time limit of an apply or an uninstall, up to `24h`. Defaults to `30m` and `5m`.
+                    maxLength: 32
+                    nullable: true
+                    pattern: ^([0-9]*\.?[0-9]+(ns|us|µs|ms|s|m|h))+$
+                    type: string
+                  wait:
+                    description: >-
+                      Whether objects must be ready before later objects and Helm hooks are applied.
+                      Defaults to `true`.
+                    nullable: true
+                    type: boolean
+                type: object
               releaseChannel:
                 description: Has no effect. Use `update.channel` to follow a channel.
                 nullable: true
@@ -634,6 +671,8 @@ spec:
           rule: self.metadata.name.size() <= 24
         - message: the name of an Application must not contain dots
           rule: "!self.metadata.name.contains('.')"
+        - message: "spec.release.name is immutable: create another Application"
+          rule: "(has(self.spec.release) && has(self.spec.release.name) ? self.spec.release.name : self.metadata.name) == (has(oldSelf.spec.release) && has(oldSelf.spec.release.name) ? oldSelf.spec.release.name : oldSelf.metadata.name)"
     served: true
     storage: true
     subresources:
