@@ -15,6 +15,7 @@ mod health;
 mod history;
 pub mod package;
 mod permissions;
+mod source;
 
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
@@ -25,6 +26,7 @@ pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use permissions::Permissions;
+pub use source::{ChartSource, ValueFlags};
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
@@ -125,9 +127,10 @@ pub enum Output {
 }
 
 /// `barbless dev`
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Dev {
-    /// Folder of a package, a Helm chart or a platform (one with `modules/`), or a chart archive (.tgz).
+    /// Folder of a package, a Helm chart or a platform (one with `modules/`); a chart archive (.tgz);
+    /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
     /// the package's requirements.
@@ -142,8 +145,8 @@ pub struct Dev {
     /// Name of the application, at most 24 characters. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application (YAML or JSON file). Default: those in `dev.yaml`.
-    #[arg(short = 'f', long, value_name = "FILE")]
+    /// Settings of the application, as with --values. Default without any value flag: those in `dev.yaml`.
+    #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
     /// requests.
@@ -182,6 +185,12 @@ pub struct Dev {
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
+    /// Where the chart comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
+    /// Its values.
+    #[command(flatten)]
+    pub values: ValueFlags,
 }
 
 /// `barbless devcluster`
@@ -232,7 +241,7 @@ pub struct Build {
 }
 
 /// `barbless render`
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(
     after_help = "A chart is rendered as `helm template` renders it: the same bytes in the same order. Value flags, from \
          lowest to highest precedence: --values, --set-json, --set, --set-string, --set-file, --set-literal.\nRandom \
@@ -241,8 +250,9 @@ pub struct Build {
          behaves as Helm does."
 )]
 pub struct Render {
-    /// Folder of the package or chart, or a packed chart (.tgz); or NAMESPACE/NAME of an application, which the
-    /// operator renders with its current values.
+    /// Folder of the package or chart, a chart archive (.tgz);
+    /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
+    /// Without flags for a local render, NAMESPACE/NAME is an application, which the operator renders with its current values.
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
     /// the package's requirements.
@@ -309,25 +319,27 @@ pub struct Render {
     /// The cluster of an application.
     #[command(flatten)]
     pub connection: Connection,
+    /// Where the chart comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
 }
 
 impl Render {
+    /// The released fields of this struct, as the other commands have them.
+    pub(crate) fn value_flags(&self) -> ValueFlags {
+        let Self { values, set, set_string, set_json, set_file, set_literal, .. } = self.clone();
+        ValueFlags { values, set, set_string, set_json, set_file, set_literal }
+    }
+
     /// Whether a flag is given that only a local rendering can follow.
     #[must_use]
     pub fn has_local_flags(&self) -> bool {
-        let lists = [
-            &self.set,
-            &self.set_string,
-            &self.set_json,
-            &self.set_file,
-            &self.set_literal,
-            &self.api_versions,
-            &self.show_only,
-        ];
+        let lists = [&self.api_versions, &self.show_only];
         let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.random];
         lists.iter().any(|list| !list.is_empty())
             || switches.contains(&true)
-            || !self.values.is_empty()
+            || !self.value_flags().is_empty()
+            || !self.source.is_empty()
             || self.name.is_some()
             || self.platform.is_some()
             || self.kube_version.is_some()
@@ -335,14 +347,15 @@ impl Render {
 }
 
 /// `barbless plan`
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Hooks run, but their operations are not applied, and nothing is written to the cluster.\nThe cluster is the \
          first of: --kubeconfig or --context, a copy of the one that `barbless dev --data-dir` stores, KUBECONFIG, \
          an empty cluster."
 )]
 pub struct Plan {
-    /// Folder of the package, module or Helm chart, or a chart archive (.tgz).
+    /// Folder of the package, module or Helm chart; a chart archive (.tgz);
+    /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: for a module, those of the cluster's operator;
     /// else `platform` of `dev.yaml`, else one that meets the package's requirements.
@@ -354,9 +367,9 @@ pub struct Plan {
     /// Name of the application. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application (YAML or JSON file). Default: those of the Application or ModuleConfig in the cluster, or those in
-    /// `dev.yaml` for a development cluster.
-    #[arg(short = 'f', long, value_name = "FILE")]
+    /// Settings of the application, as with --values. Default without any value flag: those of the Application or
+    /// ModuleConfig in the cluster, or those in `dev.yaml` for a development cluster.
+    #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
     /// requests.
@@ -389,6 +402,19 @@ pub struct Plan {
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
+    /// Where the chart comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
+    /// Its values.
+    #[command(flatten)]
+    pub values: ValueFlags,
+}
+
+impl Plan {
+    /// Whether the user has given settings, which replace those in the cluster.
+    pub(crate) fn has_settings(&self) -> bool {
+        self.settings.is_some() || !self.values.is_empty()
+    }
 }
 
 /// `barbless inspect`

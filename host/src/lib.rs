@@ -13,7 +13,9 @@ mod local_package;
 mod local_platform;
 mod output;
 mod released;
+mod source;
 pub mod telemetry;
 pub mod ui;
+mod value_flags;
 
 pub use released::*;

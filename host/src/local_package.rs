@@ -15,10 +15,14 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::build;
+use crate::cli::ValueFlags;
 use crate::ui::Ui;
 
 /// Version of Kubernetes that the API in this process is like.
 pub(crate) const KUBERNETES_VERSION: &str = "v1.37.0";
+
+/// The start of the name of a temporary folder with a downloaded package in it.
+pub(crate) const DOWNLOAD_PREFIX: &str = "barbless-download-";
 
 /// `dev.yaml` beside `package.yaml`: what a user of the package would do. Not part of the bundle.
 #[derive(Debug, Default, Deserialize)]
@@ -76,7 +80,9 @@ pub(crate) fn build_all_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
 }
 
 fn build_with(package: &Path, ui: &Ui, tries_new: bool) -> Result<(), Report> {
-    if !build::has_sources(package) {
+    // A build runs outside the sandbox, and a downloaded chart can contain sources and a build command.
+    let folder = package.parent().and_then(Path::file_name).unwrap_or_default();
+    if folder.to_string_lossy().starts_with(DOWNLOAD_PREFIX) || !build::has_sources(package) {
         return Ok(());
     }
     ui.heading("building hooks");
@@ -107,7 +113,8 @@ pub(crate) fn build_report(error: &build::BuildError) -> Report {
     report
 }
 
-pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, Report> {
+/// Any value flag replaces the settings of `dev.yaml`.
+pub(crate) fn script(package: &Path, values: &ValueFlags) -> Result<Script, Report> {
     let path = package.join("dev.yaml");
     let mut script = if path.is_file() {
         let document = files::read_document(&path)?;
@@ -121,16 +128,10 @@ pub(crate) fn script(package: &Path, settings: Option<&Path>) -> Result<Script, 
     } else {
         Script::default()
     };
-    if let Some(path) = settings {
-        let read = if bundle::chart::is_chart(package) { files::read_values } else { files::read_argument };
-        script.settings = match read(path)? {
-            Value::Object(settings) => settings,
-            Value::Null => Map::new(),
-            _ => {
-                let report = Report::new(Code::BadSettings.as_str(), "settings must be an object");
-                return Err(report.at(path.display().to_string()));
-            }
-        };
+    if !values.is_empty()
+        && let Value::Object(settings) = values.read_for(package)?
+    {
+        script.settings = settings;
     }
     Ok(script)
 }
@@ -141,7 +142,7 @@ fn is_values_file(package: &Path, document: &Value) -> bool {
     let is_values = !is_ours && bundle::chart::is_chart(package);
     if is_values {
         tracing::warn!(
-            "dev.yaml has no settings, objects, change or platform and is ignored; to use it as values, pass it with --settings"
+            "dev.yaml has no settings, objects, change or platform and is ignored; to use it as values, pass it with --values"
         );
     }
     is_values

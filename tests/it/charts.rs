@@ -3,6 +3,7 @@
 mod commands;
 mod operator;
 mod release;
+mod sources;
 
 use std::path::{Path, PathBuf};
 

@@ -5,6 +5,7 @@
 
 mod architecture;
 mod bad_packages;
+mod chart_server;
 mod charts;
 mod cli;
 mod compat;

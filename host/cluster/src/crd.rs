@@ -521,16 +521,16 @@ pub struct PackageRepositorySpec {
     #[serde(default = "PackageRepositorySpec::default_interval")]
     #[schemars(regex(pattern = r"^(\d+h)?(\d+m)?(\d+s)?$"))]
     pub scan_interval: String,
-    /// Requires a cosign signature for every bundle.
+    /// Requires a cosign signature for every bundle. A chart repository has none, so nothing is installed from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verify: Option<Verify>,
-    /// Helm charts below `registry.repo`, as `helm push` stores them. If set, the registry is not scanned for packages.
+    /// The Helm charts to offer. Required for a chart repository. If set for a registry, it is not scanned for packages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub charts: Vec<RepositoryChart>,
 }
 
-/// A Helm chart in a registry.
+/// A Helm chart in a registry or a chart repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RepositoryChart {
     /// Name of the chart.
@@ -560,7 +560,7 @@ impl PackageRepositorySpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Registry {
-    /// Registry address and path: `HOST[:PORT]/PATH`.
+    /// `[oci://]HOST[:PORT]/PATH` of a registry, or the HTTP or HTTPS URL of a chart repository with an `index.yaml`.
     pub repo: String,
     /// HTTP or HTTPS.
     #[serde(default, skip_serializing_if = "Option::is_none")]

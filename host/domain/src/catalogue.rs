@@ -11,9 +11,13 @@ use crate::event::Failure;
 use crate::identity::dns_label;
 use crate::reason::Code;
 
+#[doc(hidden)]
+pub mod chart_index;
 pub mod metadata;
 pub mod repository;
 pub mod retry;
+#[doc(hidden)]
+pub mod selection;
 pub mod signature;
 pub mod usage;
 

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use barbless_domain::package::document::Document;
 use barbless_domain::reason::Code;
 
 use crate::report::{Exit, Report};
@@ -26,12 +25,6 @@ pub fn read_argument(path: &Path) -> Result<serde_json::Value, Report> {
         Some(Code::BadYaml | Code::NotUtf8) => report.exit(Exit::Usage),
         _ => report,
     })
-}
-
-/// Reads a values file as Helm does: `0644` is octal, and the last of two equal keys wins.
-pub fn read_values(path: &Path) -> Result<serde_json::Value, Report> {
-    let document = Document::parse_lenient(&path.display().to_string(), &read_text(path)?);
-    document.map(|it| it.value).map_err(|problems| Report::from(crate::report::failure_of(&problems)).exit(Exit::Usage))
 }
 
 /// Reads a text file of at most 4 MiB.

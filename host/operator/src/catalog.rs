@@ -1,4 +1,4 @@
-//! Where packages come from: folders, OCI layouts, and the registries of PackageRepositories.
+//! Where packages come from: folders, OCI layouts, and the registries and chart repositories of PackageRepositories.
 //!
 //! Every replica can fetch. The leader also scans repositories, and keeps ApplicationPackageVersions and
 //! ApplicationPackages up to date ([`Catalogue::run`]). A fetch never waits for a scan; if there has been one, it asks for
@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use barbless_cluster::Cluster;
+use barbless_domain::catalogue::chart_index::Index;
 use barbless_domain::catalogue::repository::Repository;
 use barbless_domain::catalogue::signature::{Verification, is_unverified};
 use barbless_domain::catalogue::usage::Kind;
@@ -22,6 +23,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use serde_json::Value;
 use tokio::sync::{OnceCell, Semaphore, watch};
+use tokio::time::Instant;
 
 use disk::{CACHE_BYTES, Cached, Disk};
 use folders::Listing;
@@ -31,6 +33,7 @@ use registry::Registry;
 use signature::Verifier;
 
 mod archive;
+mod chart_repository;
 pub mod controller;
 mod credentials;
 mod disk;
@@ -39,6 +42,7 @@ pub mod image;
 pub mod layout;
 mod memory;
 pub(crate) mod offers;
+pub mod pull;
 pub mod push;
 mod reach;
 pub mod registry;
@@ -77,6 +81,8 @@ struct Remote {
     serial: u64,
     repository: Repository,
     registry: OnceCell<Registry>,
+    /// The last index of a chart repository, and when it was read.
+    index: Mutex<Option<(Instant, Arc<Index>)>>,
     verifier: Option<Result<Arc<Verifier>, Failure>>,
     downloads: Semaphore,
 }
@@ -93,15 +99,19 @@ impl Remote {
         if self.repository.charts().len() == 0 {
             return Ok(tag);
         }
+        self.require_listed(id)?;
         let plain = tag.trim_start_matches('v').to_owned();
-        if self.repository.discovered(id.package(), &plain).is_none()
-            || !self.repository.charts().any(|it| it == id.package())
-        {
-            return Err(Failure::new(registry::NOT_FOUND, "it is not in spec.charts of the PackageRepository"));
-        }
         match self.registry().await?.read(id.package(), Part::Tag(&plain)).await {
             Err(failure) if failure.reason == registry::NOT_FOUND => Ok(tag),
             found => found.map(|_| plain),
+        }
+    }
+
+    fn require_listed(&self, id: &VersionId) -> Result<(), Failure> {
+        let is_named = self.repository.charts().any(|it| it == id.package());
+        match self.repository.discovered(id.package(), &id.tag()) {
+            Some(_) if is_named => Ok(()),
+            _ => Err(Failure::new(registry::NOT_FOUND, "it is not in spec.charts of the PackageRepository")),
         }
     }
 
@@ -126,6 +136,9 @@ impl Remote {
         disk: Option<&Disk>,
     ) -> Result<(Bundle, String), Failure> {
         let _turn = self.downloads.acquire().await;
+        if self.repository.has_index() {
+            return self.download_chart(id, pin, disk).boxed().await;
+        }
         let store = self.registry().await?;
         let tag = if pin.is_some() { String::new() } else { self.tag_of(id).await? };
         let root = pin.map_or(Part::Tag(&tag), Part::Manifest);
@@ -245,7 +258,7 @@ impl Catalogue {
     async fn download(&self, id: VersionId, required: &mut Option<Verification>) -> Result<Bundle, Failure> {
         let Inner { cluster, disk, memory, .. } = &*self.0;
         let remote = self.remote_of(&id).await?;
-        let address = remote.repository.access.clone()?.address();
+        let address = remote.repository.address()?;
         let published = cluster.package_version(&id).await.map_err(|error| api_failure(&error))?;
         let published = published.as_ref().and_then(Published::of);
         let pin = published.as_ref().and_then(|it| it.pin(&address)).map(str::to_owned);
@@ -283,10 +296,16 @@ impl Catalogue {
         }) {
             return Arc::clone(known);
         }
-        let verifier = repository.verification.as_ref().map(|it| Verifier::new(it).map(Arc::new));
+        let verifier = repository.verification.as_ref().map(|it| match repository.has_index() {
+            true => Err(Code::BadVerification
+                .failure("spec.verify requires cosign signatures, and a chart repository with an index.yaml has none")
+                .hint("use the publisher's OCI registry, or remove spec.verify")),
+            false => Verifier::new(it).map(Arc::new),
+        });
         let downloads = Semaphore::new(DOWNLOADS);
         let serial = known.map_or(0, |it| it.serial + 1);
-        let remote = Arc::new(Remote { serial, repository, registry: OnceCell::new(), verifier, downloads });
+        let (registry, index) = Default::default();
+        let remote = Arc::new(Remote { serial, repository, registry, index, verifier, downloads });
         // A typing error in the spec must not take the addresses of their images from running applications.
         if remote.repository.access.is_ok() {
             remotes.insert(remote.repository.meta.name.clone(), Arc::clone(&remote));

@@ -4,19 +4,23 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::{ChartSource, ValueFlags};
+
 /// `barbless permissions`
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Default, Args)]
 #[non_exhaustive]
 #[command(after_help = "Prints what the package declares, followed by what else its templates, crds/, lookup calls, \
                         bindings and lifecycle hooks need with these settings. No cluster is contacted.")]
 pub struct Permissions {
-    /// Folder of the package or Helm chart, or a chart archive (.tgz).
+    /// Folder of the package or Helm chart; a chart archive (.tgz);
+    /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     pub package: PathBuf,
     /// Add the missing permissions to the manifest. A bare chart gets a package.yaml.
     #[arg(long)]
     pub write: bool,
-    /// Settings of the application (YAML or JSON file). Default: those of dev.yaml, before and after its change.
-    #[arg(short = 'f', long, value_name = "FILE")]
+    /// Settings of the application, as with --values. Default without any value flag: those of dev.yaml, before and
+    /// after its change.
+    #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// Namespace of the application. Default: one that the package does not name.
     #[arg(short, long)]
@@ -30,4 +34,10 @@ pub struct Permissions {
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
+    /// Where the chart comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
+    /// Its values.
+    #[command(flatten)]
+    pub values: ValueFlags,
 }

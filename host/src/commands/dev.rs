@@ -113,9 +113,11 @@ fn runs_after(services: &Services, id: &ApplicationId, earlier: u64) -> Vec<Arc<
 /// A report for the user.
 pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
+    let chart = crate::source::resolve(&args.package, &args.source).await?;
+    let args = &Dev { package: chart.path.clone(), ..args.clone() };
     let mut ui = Ui::new(args.output != Output::Table);
     // What costs nothing is checked before hooks are built.
-    let script = script(&args.package, args.settings.as_deref())?;
+    let script = script(&args.package, &args.values.after(args.settings.as_ref()))?;
     let manifest = manifest(&args.package)?;
     refuse_module(&manifest, "it runs with the global hooks and the modules that it needs")?;
     if args.bundle.is_some() || args.edition.is_some() {

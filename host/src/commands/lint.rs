@@ -38,8 +38,7 @@ pub(super) async fn tell_findings(package: &Path) {
 }
 
 fn arguments(package: &Path) -> Permissions {
-    let (package, limits) = (package.to_owned(), barbless_engine::flags::Limits::default());
-    Permissions { package, write: false, settings: None, namespace: None, name: None, platform: None, limits }
+    Permissions { package: package.to_owned(), ..Permissions::default() }
 }
 
 async fn findings(args: &Permissions) -> Findings {

@@ -1,9 +1,6 @@
 //! `barbless package build`, `push` and `pull`. Each prints one line for a bundle: its name and its digest.
 
-mod credentials;
-
 use std::fs;
-use std::io::Read as _;
 use std::path::Path;
 
 use barbless_domain::catalogue::repository::{Access, Credentials};
@@ -14,8 +11,9 @@ use barbless_domain::package::{Package, PackageSource, PackageType};
 use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report, failure_of};
-use barbless_operator::catalog::image::{DOCUMENT_BYTES, Image, Part, digest};
-use barbless_operator::catalog::layout::{Layout, read_file, unwritable};
+use barbless_operator::catalog::image::{Image, Part, digest};
+use barbless_operator::catalog::layout::{Layout, unwritable};
+use barbless_operator::catalog::pull::by_tag;
 use barbless_operator::catalog::push::{self, Bundle};
 use barbless_operator::catalog::registry::{NOT_FOUND, Registry};
 use barbless_operator::catalog::{scan, signature};
@@ -23,6 +21,7 @@ use barbless_template::{Files, Input, check_values};
 
 use crate::cli::package::{Command, Login, Pull, Push};
 use crate::output;
+use crate::source::credentials;
 
 /// Runs the command.
 pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
@@ -93,7 +92,11 @@ async fn pull(args: &Pull) -> Result<(), Report> {
         true => scan::channel(&registry, package, tag).await?,
         false => VersionId::new(None, package, &tag.replace('_', "+"))?,
     };
-    let (image, root) = Image::read(&registry, package, pin.map_or(Part::Tag(&id.tag()), Part::Manifest)).await?;
+    let (image, root) = match pin {
+        Some(pin) => Image::read(&registry, package, Part::Manifest(pin)).await?,
+        None if scan::is_name(tag) => Image::read(&registry, package, Part::Tag(&id.tag())).await?,
+        None => Box::pin(by_tag(&registry, package, tag)).await?,
+    };
     let mut bundle = checked(image, Some(&id)).await?;
     if !args.unpack {
         let subject = digest(&bundle.image.manifest);
@@ -174,16 +177,11 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
 fn access(address: &str, login: &Login) -> Result<Access, Report> {
     let access =
         Access::to(address.trim_start_matches("oci://")).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
-    let ca = login.ca_file.as_ref().map(|path| read_file(path, DOCUMENT_BYTES)).transpose()?.unwrap_or_default();
+    let ca = credentials::read_ca(login.ca_file.as_deref())?;
     let credentials = match &login.username {
-        Some(user) => {
-            let password = std::io::read_to_string(std::io::stdin().take(DOCUMENT_BYTES));
-            let password = password.map_err(|error| usage(&format!("reading the password: {error}")))?;
-            Some(Credentials { user: user.clone(), password: password.trim_end_matches(['\r', '\n']).to_owned() })
-        }
-        None => credentials::of_docker(&access.host)?,
+        Some(user) => Some(Credentials { user: user.clone(), password: credentials::read_password()? }),
+        None => credentials::of_docker(&access)?,
     };
-    let ca = String::from_utf8_lossy(&ca).into_owned();
     Ok(Access { plain_http: login.plain_http, ca, credentials, ..access })
 }
 

@@ -26,6 +26,12 @@ const NAMESPACE: &str = "release-namespace";
 
 /// Runs the command.
 pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
+    let chart = crate::source::resolve(&args.package, &args.source).await?;
+    if args.write && chart.is_downloaded() {
+        return Err(Report::new(Code::BadArguments.as_str(), "--write needs a local folder")
+            .hint("download the chart first, or put the printed permissions into a grant"));
+    }
+    let args = &Permissions { package: chart.path.clone(), ..args.clone() };
     let manifest = local_package::manifest(&args.package)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
     let Findings { granted: missing, warnings, gaps } = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
@@ -80,7 +86,7 @@ async fn missing(
     grants: &Grants,
     cluster: Cluster,
 ) -> Result<Findings, Report> {
-    let script = local_package::script(&args.package, args.settings.as_deref())?;
+    let script = local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     let default_namespace = (manifest.package_type == PackageType::Application).then_some(NAMESPACE);
     let id =
         local_package::identity_of(manifest, args.namespace.as_deref().or(default_namespace), args.name.as_deref())?;

@@ -112,8 +112,10 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
 }
 
 async fn made(args: &Args) -> Result<Document, Report> {
+    let chart = crate::source::resolve(&args.package, &args.source).await?;
+    let args = &Args { package: chart.path.clone(), ..args.clone() };
     // What costs nothing is checked before hooks are built.
-    let script = local_package::script(&args.package, args.settings.as_deref())?;
+    let script = local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;
     let is_module = manifest.package_type == PackageType::Module;

@@ -1,6 +1,5 @@
 //! `barbless render`: what a package or a chart becomes, without a cluster and without hooks.
 
-mod given;
 mod global;
 #[cfg(test)]
 mod tests;
@@ -41,6 +40,8 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     if let Some(name) = application(args)? {
         return process::runtime()?.block_on(crate::commands::debug::render(args, name));
     }
+    let chart_source = process::runtime()?.block_on(crate::source::resolve(&args.package, &args.source))?;
+    let args = &Render { package: chart_source.path.clone(), ..args.clone() };
     let rendered = match kind(&args.package)? {
         Kind::Package => package(args)?,
         // Only a package sees a platform.
@@ -115,7 +116,7 @@ fn kind(path: &Path) -> Result<Kind, Report> {
 fn package(args: &Render) -> Result<template::Rendered, Report> {
     let source = platform::read_package(&args.package)?;
     let package = Package::load(source).map_err(|problems| Report::from(report::failure_of(&problems)))?;
-    let mut given = given::settings(args)?;
+    let mut given = args.value_flags().package_settings()?;
     let id = local_package::identity_of(&package.manifest, Some(&args.namespace), args.name.as_deref())
         .map_err(|report| report.hint("use another --name or --namespace"))?;
     let name = id.name().to_owned();
@@ -169,7 +170,7 @@ fn chart(args: &Render) -> Result<template::Rendered, Report> {
             .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last"));
     }
     let files = chart_files::read(&args.package, chart_files::Selection::Helm)?;
-    let values = given::values(args)?;
+    let values = args.value_flags().chart_values()?;
     let (seed, now_unix_ms) = if args.random { fresh()? } else { (seed(&args.namespace, &name), clock()?) };
     let mut capabilities = template::Capabilities::default();
     if let Some(version) = &args.kube_version {

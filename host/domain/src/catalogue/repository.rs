@@ -1,5 +1,6 @@
 //! A PackageRepository: where its registry is, how to log in, and what templates may know of that.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -16,6 +17,9 @@ use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
 use crate::queue::Backoff;
 use crate::reason::Code;
 use crate::requirement::Constraint;
+
+/// The names of Docker Hub.
+const DOCKER_HUB: [&str; 3] = ["docker.io", "index.docker.io", "registry-1.docker.io"];
 
 /// A PackageRepository as it was seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +38,8 @@ pub struct Repository {
     pub credentials_from: Option<String>,
     /// The Helm charts that it has instead of packages, each with the range of its versions.
     charts: BTreeMap<String, Option<Constraint>>,
+    /// Whether it is a chart repository with an `index.yaml`, and not a registry.
+    has_index: bool,
     interval: Duration,
     /// Patterns of the namespaces whose templates get the credentials.
     shared_with: Vec<String>,
@@ -77,18 +83,26 @@ impl Credentials {
     /// The user of credentials whose password is an OAuth 2 refresh token, which Docker calls an identity token.
     pub const IDENTITY_TOKEN_USER: &'static str = "<token>";
 
-    /// The entry of a host in a Docker configuration.
+    /// The entry for `HOST` or `HOST/PATH` in a Docker configuration: the one with the longest matching path, else the one
+    /// for the whole host, else any of the host.
     ///
     /// # Errors
     /// `BadCredentials`, without any of the text.
-    pub fn from_docker_config(config: &[u8], host: &str) -> Result<Option<Self>, Failure> {
-        fn host_of(key: &str) -> &str {
-            let host = key.rsplit("://").next().and_then(|rest| rest.split('/').next()).unwrap_or(key);
-            if matches!(host, "index.docker.io" | "registry-1.docker.io") { "docker.io" } else { host }
+    pub fn from_docker_config(config: &[u8], address: &str) -> Result<Option<Self>, Failure> {
+        fn split(key: &str) -> (&str, &str) {
+            let key = key.rsplit("://").next().unwrap_or(key).trim_end_matches('/');
+            let (host, path) = key.split_once('/').unwrap_or((key, ""));
+            (if DOCKER_HUB.contains(&host) { DOCKER_HUB[0] } else { host }, path)
         }
+        let (host, path) = split(address);
+        let rank = |prefix: &str| match prefix {
+            _ if format!("{path}/").starts_with(&format!("{prefix}/")) => 1 + prefix.len(),
+            "" | "v1" | "v2" => 1,
+            _ => 0,
+        };
         let config: Value = serde_json::from_slice(config).map_err(|_| bad_credentials("is not valid JSON"))?;
-        let mut entries = config["auths"].as_object().into_iter().flatten();
-        let Some((_, entry)) = entries.find(|(key, _)| host_of(key) == host_of(host)) else { return Ok(None) };
+        let entries = config["auths"].as_object().into_iter().flatten().filter(|(key, _)| split(key).0 == host);
+        let Some((_, entry)) = entries.min_by_key(|(key, _)| Reverse(rank(split(key).1))) else { return Ok(None) };
         if !text(entry, "/identitytoken").is_empty() {
             return Ok(Self::given(Self::IDENTITY_TOKEN_USER, text(entry, "/identitytoken")));
         }
@@ -114,51 +128,95 @@ fn bad_credentials(why: &str) -> Failure {
 }
 
 impl Access {
-    /// Anonymous access over TLS to `HOST[:PORT]/PATH`.
+    /// Anonymous access over TLS to `HOST[:PORT]/PATH` or `oci://HOST[:PORT][/PATH]`.
     ///
     /// # Errors
     /// `BadAddress`; the address is not quoted, since one with `user:password@` ends here.
     pub fn to(address: &str) -> Result<Self, Failure> {
         let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
         let is_segment = |it: &str| it.starts_with(plain) && it.chars().all(|c| plain(c) || "._-".contains(c));
-        let is_host = |it: &str| !it.is_empty() && it.chars().all(|c| c.is_ascii_alphanumeric() || ".-:[]".contains(c));
-        match address.trim_end_matches('/').split_once('/') {
-            Some((host, root)) if is_host(host) && root.split('/').all(is_segment) => Ok(Self {
-                host: host.to_owned(),
-                root: root.to_owned(),
-                plain_http: false,
-                ca: String::new(),
-                credentials: None,
-            }),
-            _ => Err(Code::BadAddress
-                .failure("the registry address is not HOST[:PORT]/PATH")
-                .hint("for example registry.example.com/packages: lower case, without scheme and tag")),
-        }
+        let without_scheme = address.strip_prefix("oci://");
+        let is_valid =
+            |it: &Self| it.root.split('/').all(is_segment) || (it.root.is_empty() && without_scheme.is_some());
+        Self::at(without_scheme.unwrap_or(address)).filter(is_valid).ok_or_else(|| {
+            Code::BadAddress.failure("the registry address is not HOST[:PORT]/PATH").hint(
+                "for example registry.example.com/packages or oci://ghcr.io/team/charts: lower case, without a tag",
+            )
+        })
+    }
+
+    /// Internal. Anonymous access to the chart repository at an HTTP or HTTPS URL.
+    ///
+    /// # Errors
+    /// `BadAddress`, without the URL.
+    #[doc(hidden)]
+    pub fn to_url(url: &str) -> Result<Self, Failure> {
+        let access = match url.strip_suffix("/index.yaml").unwrap_or(url).split_once("://") {
+            Some((scheme @ ("http" | "https"), rest)) => {
+                Self::at(rest).map(|it| Self { plain_http: scheme == "http", ..it })
+            }
+            _ => None,
+        };
+        access.filter(|it| it.root.chars().all(|c| c.is_ascii_graphic() && !"?#".contains(c))).ok_or_else(|| {
+            Code::BadAddress
+                .failure("the URL of the chart repository is not http[s]://HOST[:PORT][/PATH]")
+                .hint("for example https://charts.example.com/stable, without credentials or a query")
+        })
+    }
+
+    fn at(address: &str) -> Option<Self> {
+        let address = address.trim_end_matches('/');
+        let (host, root) = address.split_once('/').unwrap_or((address, ""));
+        let port = host.rsplit_once(':').filter(|_| !host.ends_with(']'));
+        let is_host = !host.is_empty()
+            && host.chars().all(|c| c.is_ascii_alphanumeric() || ".-:[]".contains(c))
+            && port.is_none_or(|(_, port)| port.parse::<u16>().is_ok());
+        let (host, root) = (host.to_owned(), root.to_owned());
+        is_host.then_some(Self { host, root, plain_http: false, ca: String::new(), credentials: None })
     }
 
     /// `HOST[:PORT]/PATH`.
     #[must_use]
     pub fn address(&self) -> String {
-        format!("{}/{}", self.host, self.root)
+        format!("{}/{}", self.host, self.root).trim_end_matches('/').to_owned()
+    }
+
+    /// Internal. The address with `http://` or `https://`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn url(&self) -> String {
+        format!("{}://{}", if self.plain_http { "http" } else { "https" }, self.address())
+    }
+
+    /// Internal. Whether the host is Docker Hub.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_docker_hub(&self) -> bool {
+        DOCKER_HUB.contains(&self.host.as_str())
     }
 
     fn of(registry: &Value) -> Result<Self, Failure> {
-        let access = Self::to(text(registry, "/repo"))?;
+        let (repo, scheme) = (text(registry, "/repo"), text(registry, "/scheme"));
+        let plain_http = scheme.eq_ignore_ascii_case("http");
+        let access = if is_url(repo) { Self::to_url(repo)? } else { Self { plain_http, ..Self::to(repo)? } };
+        if !scheme.is_empty() && access.plain_http != plain_http {
+            let message = "spec.registry.scheme contradicts the URL in spec.registry.repo";
+            return Err(Code::BadAddress.failure(message).hint("remove spec.registry.scheme"));
+        }
         let mut credentials = Credentials::given(text(registry, "/login"), text(registry, "/password"));
         let config: String = text(registry, "/dockerCfg").split_whitespace().collect();
         if credentials.is_none() && !config.is_empty() {
             let config = STANDARD
                 .decode(config)
                 .map_err(|_| bad_credentials("of spec.registry.dockerCfg is not valid base64"))?;
-            credentials = Credentials::from_docker_config(&config, &access.host)?;
+            credentials = Credentials::from_docker_config(&config, &access.address())?;
         }
-        Ok(Self {
-            plain_http: text(registry, "/scheme").eq_ignore_ascii_case("http"),
-            ca: text(registry, "/ca").to_owned(),
-            credentials,
-            ..access
-        })
+        Ok(Self { ca: text(registry, "/ca").to_owned(), credentials, ..access })
     }
+}
+
+fn is_url(repo: &str) -> bool {
+    repo.starts_with("https://") || repo.starts_with("http://")
 }
 
 impl Repository {
@@ -179,6 +237,7 @@ impl Repository {
         Self {
             credentials_from: registry["secretRef"]["name"].as_str().map(str::to_owned),
             charts: charts.clone().unwrap_or_default(),
+            has_index: is_url(text(registry, "/repo")),
             meta: Meta::of(object),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
             access: charts.and_then(|_| Access::of(registry)),
@@ -209,7 +268,7 @@ impl Repository {
             let data = |key: &str| STANDARD.decode(secret["data"][key].as_str()?).ok();
             let line = |key| Some(String::from_utf8(data(key)?).ok()?.trim_end_matches(['\r', '\n']).to_owned());
             let credentials = match data(".dockerconfigjson") {
-                Some(config) => Credentials::from_docker_config(&config, &access.host)?,
+                Some(config) => Credentials::from_docker_config(&config, &access.address())?,
                 None => line("username").zip(line("password")).and_then(|it| Credentials::given(&it.0, &it.1)),
             };
             let credentials = credentials.ok_or_else(|| bad(&format!("has no credentials for {}", access.host)))?;
@@ -221,6 +280,22 @@ impl Repository {
     /// The names in `spec.charts`. If there are any, the registry holds Helm charts and has no list of packages.
     pub fn charts(&self) -> impl ExactSizeIterator<Item = &str> {
         self.charts.keys().map(String::as_str)
+    }
+
+    /// Internal. Whether it is a chart repository with an `index.yaml`, and not a registry.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_index(&self) -> bool {
+        self.has_index
+    }
+
+    /// Internal. The address for which the pins of its versions hold.
+    ///
+    /// # Errors
+    /// What is wrong with the spec.
+    #[doc(hidden)]
+    pub fn address(&self) -> Result<String, Failure> {
+        self.access.as_ref().map(|it| if self.has_index { it.url() } else { it.address() }).map_err(Failure::clone)
     }
 
     /// The version that a scan takes a tag of a package or chart for.
@@ -250,10 +325,11 @@ impl Repository {
     /// `.Application.Package.Registry` for templates in a namespace.
     ///
     /// What a template sees, the author of the package and every user of the namespace can have. So `dockercfg` has no
-    /// entry unless the repository shares its credentials with the namespace, and then only that of this registry.
+    /// entry unless the repository shares its credentials with the namespace, and then only that of this registry. A chart
+    /// repository has no images, so templates learn nothing of it.
     #[must_use]
     pub fn for_templates(&self, namespace: &str) -> Option<Value> {
-        let access = self.access.as_ref().ok()?;
+        let access = self.access.as_ref().ok().filter(|_| !self.has_index)?;
         let mut auths = json!({});
         if let Some(Credentials { user, password }) = &access.credentials
             && self.shared_with.iter().any(|pattern| matches_glob(pattern, namespace))

@@ -162,3 +162,40 @@ fn a_repository_that_is_being_deleted_names_its_applications_once() {
     assert!(text(status, "/message").contains("n/a0, n/a1, n/a2, n/a3, n/a4, and 2 more."), "{status}");
     assert_eq!(writes(deleted, status), []);
 }
+
+#[test]
+fn the_address_tells_a_registry_from_a_chart_repository() {
+    for (repo, scheme, expected) in [
+        ("r.test/p", "HTTP", Some("r.test/p")),
+        ("oci://r.test/p/", "", Some("r.test/p")),
+        ("oci://r.test:5000", "", Some("r.test:5000")),
+        ("https://r.test", "", Some("https://r.test")),
+        ("http://[::1]:80/Team/~charts/index.yaml", "HTTP", Some("http://[::1]:80/Team/~charts")),
+        ("http://r.test", "HTTPS", None),
+        ("https://u:secret@r.test", "", None),
+        ("https://u:secret/x@r.test", "", None),
+        ("https://r.test/p?token=secret", "", None),
+    ] {
+        let repository = Repository::of(&json!({"spec": {"registry": {"repo": repo, "scheme": scheme}}}));
+        assert_eq!(repository.address().ok().as_deref(), expected, "{repo}");
+        assert_eq!(repository.has_index(), repo.starts_with("http"));
+        assert!(!format!("{repository:?}").contains("secret"));
+    }
+}
+
+#[test]
+fn the_login_with_the_longest_matching_path_is_used() {
+    let keys = ["r.test/team", "r.test/team-b", "r.test/team-b/inner", "https://r.test/v1/", "s.test/a"];
+    let config = json!({"auths": Value::from_iter(keys.map(|key| (key, json!({"username": key}))))}).to_string();
+    for (address, expected) in [
+        ("r.test/team-b", keys[1]),
+        ("r.test/team-b/charts", keys[1]),
+        ("r.test/team-b/inner/charts", keys[2]),
+        ("r.test/team-c", keys[3]),
+        ("r.test", keys[3]),
+        ("s.test/b", keys[4]),
+    ] {
+        let found = repository::Credentials::from_docker_config(config.as_bytes(), address);
+        assert_eq!(found.unwrap().unwrap().user, expected, "{address}");
+    }
+}

@@ -26,7 +26,7 @@ macro_rules! reasons {
 
 reasons! {
     "Command line" {
-        BadArgument(Usage, "An argument of `barbless package` is invalid."),
+        BadArgument(Usage, "An argument of `barbless package` is invalid, or a password cannot be read."),
         BadArguments(Usage, "The flags cannot be used together, or do not apply to this kind of folder.")
             .fix("See the command's `--help`."),
         BadDevFile(Failed, "`dev.yaml` has an unknown key or a value of the wrong type.")
@@ -589,12 +589,14 @@ reasons! {
         ScopeMismatch(Failed, "A watch names a namespace for a cluster-scoped kind."),
     }
     "Repositories and bundles" {
-        BadAddress(Failed, "The address of a registry is not `HOST[:PORT]/PATH`.")
-            .fix("Write it in lower case, without scheme or tag.").except("2 for an argument of `barbless package`"),
+        BadAddress(Failed, "An address is not `[oci://]HOST[:PORT]/PATH` of a registry, or the URL of a chart repository.")
+            .fix("Leave out credentials, tags and queries.").except("2 for an argument"),
         BadArchive(Failed, "A layer of a bundle cannot be read or written as a tar archive."),
         BadCertificate(Failed, "The CA of a registry is not a PEM certificate.")
             .fix("Give the PEM text itself, not its base64 encoding."),
         BadChannel(Failed, "A release channel does not name a valid version."),
+        BadChartIndex(Failed, "The `index.yaml` of a chart repository is missing, malformed or too large.")
+            .fix("Use the URL that `helm repo add` takes."),
         BadCredentials(Failed, "The Docker configuration or Secret with the registry's credentials is unusable."),
         BadImage(Failed, "The OCI image is not a package bundle.")
             .fix("Build it with `barbless package build`."),
@@ -602,7 +604,7 @@ reasons! {
         BadRegistryAnswer(Failed, "The registry's response does not follow the OCI distribution API.")
             .fix("Check that the address is that of an OCI registry."),
         BadVerification(Failed,
-            "`spec.verify` of a PackageRepository is empty, or has an unusable key or trust root."),
+            "`spec.verify` of a PackageRepository is empty, has an unusable key or trust root, or is set for a chart repository."),
         BundleMismatch(Failed, "The manifest in a bundle has another name or version than its tag.")
             .fix("Publish the bundle under its own name and version."),
         BundleTooLarge(Failed, "A bundle exceeds the limit on size or layers.")
@@ -622,7 +624,7 @@ reasons! {
             .fix("Check the credentials for this registry."),
         RegistryUnavailable(Failed, "The registry cannot be reached, or responded with an error."),
         RepositoryEmpty(Failed, "The registry has no packages at the repository's path.")
-            .fix("Check `spec.registry.repo`, or push a package."),
+            .fix("Check `spec.registry.repo` and `spec.charts`, or push a package."),
         RepositoryNotFound(Failed, "There is no PackageRepository with this name.")
             .fix("Check `spec.packageRepositoryName`."),
         SensitiveFiles(Failed, "The package contains files that usually hold credentials.")

@@ -7,7 +7,7 @@ use std::{fs, io};
 use barbless_domain::event::Failure;
 use barbless_engine::process::blocking;
 
-use super::image::{Part, Store, digest};
+use super::image::{IMAGE_BYTES, Part, Store, digest};
 use super::layout::{read_file, replace};
 
 /// Bytes of the cache: some hundred ordinary bundles, or four of the largest.
@@ -68,6 +68,38 @@ impl<S: Store> Cached<'_, S> {
         let (name, most) = part.name_and_bound();
         let (disk, file) = (self.disk.clone(), self.file(path, name));
         blocking(move || disk.get(&file, most)).await.ok().filter(|bytes| part.verify(bytes).is_ok())
+    }
+
+    /// The archive of a chart. As with an image, a pin is looked up on disk first, and a version only if `download` fails.
+    pub(super) async fn archive(
+        &self,
+        path: &str,
+        version: &str,
+        pin: Option<&str>,
+        download: impl Future<Output = Result<Vec<u8>, Failure>>,
+    ) -> Result<Vec<u8>, Failure> {
+        if let Some(pin) = pin
+            && let Some(archive) = self.kept_archive(path, pin).await
+        {
+            return Ok(archive);
+        }
+        match download.await {
+            Ok(archive) => {
+                let digest = digest(&archive);
+                self.put(path, version, digest.clone().into_bytes()).await?;
+                self.put(path, &digest, archive).await
+            }
+            Err(failure) if pin.is_some() => Err(failure),
+            Err(failure) => {
+                let digest = self.get(path, Part::Tag(version)).await.unwrap_or_default();
+                self.kept_archive(path, &String::from_utf8_lossy(&digest)).await.ok_or(failure)
+            }
+        }
+    }
+
+    async fn kept_archive(&self, path: &str, wanted: &str) -> Option<Vec<u8>> {
+        let (disk, file) = (self.disk.clone(), self.file(path, wanted));
+        blocking(move || disk.get(&file, IMAGE_BYTES)).await.ok().filter(|archive| digest(archive) == wanted)
     }
 
     async fn put(&self, path: &str, name: &str, bytes: Vec<u8>) -> Result<Vec<u8>, Failure> {

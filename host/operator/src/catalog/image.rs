@@ -16,7 +16,7 @@ use super::archive;
 /// Bytes of a manifest, an index or a list of tags: what the distribution specification expects registries to take.
 pub const DOCUMENT_BYTES: u64 = 4 * 1024 * 1024;
 /// Bytes of all blobs of an image. Components and text compress to less than half.
-const IMAGE_BYTES: u64 = barbless_engine::bundle::PACKAGE_BYTES / 2;
+pub(super) const IMAGE_BYTES: u64 = barbless_engine::bundle::PACKAGE_BYTES / 2;
 /// Layers of an image; ours have one, those of a container build a few.
 const LAYERS: usize = 32;
 /// The archive that `helm push` stores, and the signature that it may add.
@@ -144,15 +144,18 @@ impl Image {
         Ok((Self { manifest, media_type, blobs }, root))
     }
 
+    /// The archive of a chart that `helm push` has stored.
+    pub fn chart_archive(&self) -> Option<&[u8]> {
+        let OciManifest::Image(manifest) = parse(&self.manifest).ok()? else { return None };
+        let position = manifest.layers.iter().position(|layer| layer.media_type == CHART_LAYER)?;
+        self.blobs.get(position + 1).map(Vec::as_slice)
+    }
+
     /// Its files.
     pub async fn unpack(self) -> Result<PackageSource, Failure> {
-        blocking(move || {
-            let layers = self.blobs.get(1..).unwrap_or_default();
-            let OciManifest::Image(manifest) = parse(&self.manifest)? else { return Err(bad("it is an index")) };
-            match manifest.layers.iter().zip(layers).find(|(layer, _)| layer.media_type == CHART_LAYER) {
-                Some((_, chart)) => archive::unpack_chart(chart),
-                None => archive::unpack(layers),
-            }
+        blocking(move || match self.chart_archive() {
+            Some(chart) => archive::unpack_chart(chart),
+            None => archive::unpack(self.blobs.get(1..).unwrap_or_default()),
         })
         .await
     }

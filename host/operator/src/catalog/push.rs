@@ -60,6 +60,10 @@ pub async fn push(registry: &Registry, bundle: &Bundle, channels: &[String], for
     let listed = if is_module { format!("module.{package}") } else { package.to_owned() };
     images.push(("", &listed, &marker));
     for (path, name, image) in images {
+        // A registry with immutable tags refuses even the same manifest again.
+        if Box::pin(registry.has_digest(path, name, &digest(&image.manifest))).await == Ok(true) {
+            continue;
+        }
         Box::pin(registry.upload(path, name, image)).await.map_err(|failure| Failure {
             reason: Code::PushFailed.as_str().to_owned(),
             message: format!("pushing {package}:{tag}: {}", failure.message),

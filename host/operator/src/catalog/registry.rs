@@ -1,6 +1,7 @@
 //! A client of an OCI registry that may be hostile: every answer is bounded in bytes and time, and every address that the
 //! registry names is checked. Why this is not `oci-client`: docs/internals/decisions/0012-registries-are-not-trusted.md.
 
+mod charts;
 mod tls;
 mod upload;
 
@@ -41,7 +42,7 @@ const TOKENS: usize = 64;
 const PAGES: usize = 200;
 const PAGE: usize = 1000;
 
-/// A client of one registry.
+/// A client of one registry or chart repository.
 pub struct Registry {
     pub access: Access,
     base: Url,
@@ -71,7 +72,14 @@ impl<'a> Request<'a> {
 #[derive(Clone)]
 enum Login {
     Basic(Credentials),
-    Bearer(String),
+    /// A token, and when it expires if the token service has said so.
+    Bearer(String, Option<Instant>),
+}
+
+impl Login {
+    fn is_expired(&self) -> bool {
+        matches!(self, Self::Bearer(_, Some(expiry)) if *expiry <= Instant::now())
+    }
 }
 
 impl Registry {
@@ -82,6 +90,11 @@ impl Registry {
 
     /// Its reads use a token for pushing too: with any other, some registries deny a repository that does not exist yet.
     pub fn for_push(access: Access) -> Result<Self, Failure> {
+        if access.is_docker_hub() {
+            return Err(Code::PushFailed
+                .failure("Docker Hub has no nested repositories, and a package needs PATH/NAME/version")
+                .hint("use another registry; publish a Helm chart with `helm push` and list it in spec.charts"));
+        }
         // A read timeout would include the upload.
         Self::with(access, "pull,push", |builder| builder.connect_timeout(SILENCE))
     }
@@ -93,10 +106,7 @@ impl Registry {
     ) -> Result<Self, Failure> {
         // It fails if there is one already.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let scheme = if access.plain_http { "http" } else { "https" };
-        let host = if access.host == "docker.io" { "registry-1.docker.io" } else { &access.host };
-        let base = Url::parse(&format!("{scheme}://{host}/"))
-            .map_err(|error| Code::BadAddress.failure(format!("{host}: {error}")))?;
+        let base = base_url(&access)?;
         let bad_ca = || {
             Code::BadCertificate
                 .failure("the registry CA is not a PEM certificate")
@@ -115,8 +125,13 @@ impl Registry {
             true => builder().build().or_else(|_| builder().tls_certs_only([]).build()),
             false => builder().tls_backend_preconfigured(tls::trusting(&access.ca).ok_or_else(bad_ca)?).build(),
         };
+        let client = client.map_err(|_| bad_ca())?;
+        Self::sharing(client, reach, access, actions)
+    }
+
+    fn sharing(client: reqwest::Client, reach: Reach, access: Access, actions: &'static str) -> Result<Self, Failure> {
         let (logins, paused_until) = Default::default();
-        Ok(Self { client: client.map_err(|_| bad_ca())?, access, base, reach, logins, actions, paused_until })
+        Ok(Self { base: base_url(&access)?, client, access, reach, logins, actions, paused_until })
     }
 
     /// Whether a tag names this manifest. It tries HEAD first, which registries do not count as a pull.
@@ -130,7 +145,7 @@ impl Registry {
 
     /// The name of the repository at a path below the root; the root itself for an empty one.
     pub(super) fn repository(&self, path: &str) -> String {
-        format!("{}/{path}", self.access.root).trim_end_matches('/').to_owned()
+        format!("{}/{path}", self.access.root).trim_matches('/').to_owned()
     }
 
     /// The tags of a repository that `keep` wants, at most `most`.
@@ -146,17 +161,24 @@ impl Registry {
         }
         let mut url = self.url(path, "tags/list");
         url.set_query(Some(&format!("n={PAGE}")));
-        let mut tags = BTreeSet::new();
+        let (mut tags, mut previous) = (BTreeSet::new(), None);
         for _ in 0..PAGES {
             let (bytes, next) = self.get(path, &url, DOCUMENT_BYTES).await?;
             let page: Page = serde_json::from_slice(&bytes).map_err(|_| odd(&url, "the response is not a tag list"))?;
-            tags.extend(page.tags.into_iter().flatten().filter(|tag| keep(tag)));
-            match next {
+            let page = page.tags.unwrap_or_default();
+            // `Link` is optional, so a full page may not be the last one. A registry that ignores `last` repeats it.
+            let last = page.last().filter(|last| page.len() == PAGE && previous.as_ref() != Some(*last)).cloned();
+            tags.extend(page.into_iter().filter(|tag| keep(tag)));
+            match (next, &last) {
                 _ if tags.len() > most => break,
                 // Only the query is taken, so the credentials stay with this repository.
-                Some(next) => url.set_query(next.query()),
-                None => return Ok(tags),
+                (Some(next), _) => url.set_query(next.query()),
+                (None, Some(last)) => {
+                    url.query_pairs_mut().clear().append_pair("n", &PAGE.to_string()).append_pair("last", last);
+                }
+                (None, None) => return Ok(tags),
             }
+            previous = last;
         }
         let message = format!("{}: more than {most} tags or {PAGES} pages", shown(&url));
         Err(Code::TooManyTags.failure(message).hint("remove old tags from the registry"))
@@ -180,15 +202,37 @@ impl Registry {
             let next = next.and_then(|(link, _)| url.join(link).ok());
             Ok((body(answer, most).await?, next))
         };
-        within(SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN), url, exchange).await
+        within(patience(most), url, exchange).await
+    }
+
+    async fn referrers(&self, path: &str, url: &Url, most: u64) -> Result<Vec<u8>, Failure> {
+        let exchange = async {
+            let answer = self.send(path, &Request::get(url)).await?;
+            match answer.status() {
+                // Some registries without this API answer with these instead of 404.
+                StatusCode::BAD_REQUEST | StatusCode::NOT_ACCEPTABLE => {
+                    Err(Failure::new(NOT_FOUND, format!("{}: {}", shown(url), answer.status())))
+                }
+                _ => body(answer, most).await,
+            }
+        };
+        within(patience(most), url, exchange).await
     }
 
     /// Sends a request, and again with a login if the registry asks for one.
     async fn send(&self, path: &str, request: &Request<'_>) -> Result<Response, Failure> {
         // Another host, named by a redirect or as the location of an upload, gets no credentials.
         let is_own = |url: &Url| url.origin() == self.base.origin();
-        let login = locked(&self.logins).get(path).cloned().filter(|_| is_own(request.url));
+        let login = locked(&self.logins).get(path).cloned().filter(|it| is_own(request.url) && !it.is_expired());
         let mut answer = self.retrying(request, login.as_ref()).await?;
+        // ECR Public and others refuse an expired token without a challenge. A request without one gets the challenge.
+        if matches!(login, Some(Login::Bearer(..)))
+            && matches!(answer.status(), StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN)
+            && is_own(answer.url())
+        {
+            locked(&self.logins).remove(path);
+            answer = self.retrying(request, None).await?;
+        }
         if answer.status() == StatusCode::UNAUTHORIZED
             && is_own(request.url)
             && is_own(answer.url())
@@ -259,7 +303,10 @@ impl Registry {
             answer.map_err(|it| if it.reason == NOT_FOUND { odd(&realm, "there is no token service") } else { it })?;
         let answer: serde_json::Value = serde_json::from_slice(&answer).unwrap_or_default();
         let token = answer["token"].as_str().or(answer["access_token"].as_str());
-        Ok(Some(Login::Bearer(token.ok_or_else(|| odd(&realm, "the response has no token"))?.to_owned())))
+        let token = token.ok_or_else(|| odd(&realm, "the response has no token"))?.to_owned();
+        // A little early, so that it does not expire on the way.
+        let lifetime = answer["expires_in"].as_u64().filter(|it| *it > 0).map(|it| Duration::from_secs(it - it / 10));
+        Ok(Some(Login::Bearer(token, lifetime.and_then(|it| Instant::now().checked_add(it)))))
     }
 
     /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
@@ -288,7 +335,7 @@ impl Registry {
             };
             let request = match login.filter(|_| url.origin() == first.origin()) {
                 Some(Login::Basic(Credentials { user, password })) => request.basic_auth(user, Some(password)),
-                Some(Login::Bearer(token)) => request.bearer_auth(token),
+                Some(Login::Bearer(token, _)) => request.bearer_auth(token),
                 None => request,
             };
             let answer = request.send().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))?;
@@ -308,30 +355,52 @@ impl Store for Registry {
         let kind = match part {
             Part::Tag(_) | Part::Manifest(_) => "manifests",
             Part::Blob(..) => "blobs",
-            Part::Referrers(_) => "referrers",
+            Part::Referrers(_) => {
+                return self.referrers(path, &self.url(path, &format!("referrers/{name}")), most).await;
+            }
         };
         Ok(self.get(path, &self.url(path, &format!("{kind}/{name}")), most).await?.0)
     }
 }
 
-/// The body of a good answer. That of a bad one is not read: it would end in a status that others can see.
-async fn body(mut answer: Response, most: u64) -> Result<Vec<u8>, Failure> {
+fn base_url(access: &Access) -> Result<Url, Failure> {
+    let scheme = if access.plain_http { "http" } else { "https" };
+    let host = if access.host == "docker.io" { "registry-1.docker.io" } else { &access.host };
+    Url::parse(&format!("{scheme}://{host}/")).map_err(|error| Code::BadAddress.failure(format!("{host}: {error}")))
+}
+
+/// The body of a bad answer is not read: it would end in a status that others can see.
+fn successful(answer: Response) -> Result<Response, Failure> {
     let (url, status) = (answer.url().clone(), answer.status());
     let refused = |reason, hint| Err(Failure::new(reason, format!("{}: {status}", shown(&url))).hint(hint));
     match status.as_u16() {
-        200 => {}
-        401 | 403 => return refused(Code::RegistryUnauthorized.as_str(), "check the credentials for this registry"),
-        404 => return refused(NOT_FOUND, "check the address of the registry, and the name and version of the package"),
-        _ => return Err(unavailable(&url, &status.to_string())),
+        200 => Ok(answer),
+        401 | 403 => refused(Code::RegistryUnauthorized.as_str(), "check the credentials for this registry"),
+        404 => refused(NOT_FOUND, "check the address of the registry, and the name and version of the package"),
+        _ => Err(unavailable(&url, &status.to_string())),
     }
-    let mut bytes = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))? {
+}
+
+async fn next_chunk(answer: &mut Response) -> Result<Option<Vec<u8>>, Failure> {
+    let chunk = answer.chunk().await;
+    Ok(chunk.map_err(|error| unavailable(answer.url(), &chain(&error.without_url())))?.map(Vec::from))
+}
+
+/// The body of a good answer.
+async fn body(answer: Response, most: u64) -> Result<Vec<u8>, Failure> {
+    let (mut answer, mut bytes) = (successful(answer)?, Vec::new());
+    while let Some(chunk) = next_chunk(&mut answer).await? {
         if (bytes.len() + chunk.len()) as u64 > most {
-            return Err(odd(&url, &format!("the response exceeds {most} bytes")));
+            return Err(odd(answer.url(), &format!("the response exceeds {most} bytes")));
         }
-        bytes.extend_from_slice(&chunk);
+        bytes.extend(chunk);
     }
     Ok(bytes)
+}
+
+/// The time for an answer of at most so many bytes.
+fn patience(most: u64) -> Duration {
+    SILENCE + Duration::from_secs(most / BYTES_PER_SECOND_MIN)
 }
 
 fn text(answer: &Response, name: header::HeaderName) -> String {
@@ -340,14 +409,17 @@ fn text(answer: &Response, name: header::HeaderName) -> String {
 
 /// Without the query, which in a redirect is a signature.
 fn shown(url: &Url) -> String {
-    format!("{:.300}{:.300}", url.origin().ascii_serialization(), url.path())
+    let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+    format!("{:.20}://{:.300}{port}{:.300}", url.scheme(), url.host_str().unwrap_or_default(), url.path())
 }
 
 fn unavailable(url: &Url, why: &str) -> Failure {
     let failure = Code::RegistryUnavailable.failure(format!("{}: {why}", shown(url)));
     Failure {
         retry_after_ms: Some(RETRY_MS),
-        ..failure.hint("check that the registry is up, and its address, scheme and CA; without TLS, barbless package needs --plain-http")
+        ..failure.hint(
+            "check that the registry is up, and its address, scheme and CA; without TLS, commands need --plain-http",
+        )
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::Cluster;
+use barbless_domain::catalogue::chart_index::{Entry, Index};
 use barbless_domain::catalogue::metadata::{self, CHANGELOG};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Meta, Published, VersionId, usage};
@@ -31,6 +32,12 @@ use super::{Remote, about, api_failure};
 pub(super) struct Scanner {
     pub(super) cluster: Cluster,
     pub(super) versions: Reflector<Published>,
+}
+
+/// Where a repository has a version.
+enum Location<'a> {
+    Tag(String),
+    Archive(&'a Entry),
 }
 
 /// What went wrong in a scan that went on.
@@ -78,6 +85,15 @@ impl Scanner {
         let (registry, repository) = (remote.registry().await?, &remote.repository.meta.name);
         let charts = BTreeSet::from_iter(remote.repository.charts().map(str::to_owned));
         let has_charts = !charts.is_empty();
+        let index = match remote.repository.has_index() {
+            true if !has_charts => {
+                return Err(Code::RepositoryEmpty
+                    .failure("spec.registry.repo is the URL of a chart repository, and spec.charts is empty")
+                    .hint("list the charts in spec.charts; the address of an OCI registry starts with oci://"));
+            }
+            true => Some(remote.read_index(None).await?),
+            false => None,
+        };
         let names = if has_charts { Ok(charts) } else { registry.tags("", PACKAGES_PER_REPOSITORY, is_name).await };
         let names = names.map_err(|failure| match failure.reason.as_str() {
             NOT_FOUND => Code::RepositoryEmpty
@@ -88,22 +104,22 @@ impl Scanner {
         let mut unseen = self.known(repository).await;
         let mut packages = Vec::new();
         for name in names {
-            let discovered = |tag: &str| remote.repository.discovered(&name, tag);
-            let tags = registry.tags(&name, VERSIONS_PER_PACKAGE, |tag| discovered(tag).is_some()).await;
+            let ids = match &index {
+                Some(index) => indexed_versions(remote, index, &name),
+                None => tagged_versions(remote, &name).boxed().await,
+            };
             // A chart was named by the user, so its absence is a mistake.
-            let Some(tags) = problems.note(if has_charts { tags } else { or_none(tags) }) else {
+            let Some(mut ids) = problems.note(if has_charts { ids } else { or_none(ids) }) else {
                 // Not listed is not gone.
                 unseen.retain(|id, _| id.package() != name);
                 continue;
             };
-            // Of `1.0.0` and `v1.0.0`, the first counts.
-            let mut ids: BTreeMap<_, _> = tags.iter().rev().filter_map(|tag| Some((discovered(tag)?, tag))).collect();
             if ids.is_empty() {
                 continue;
             }
             // The newest first: somebody may be waiting for it.
-            while let Some((id, tag)) = ids.pop_last() {
-                let outcome = self.version(remote, &id, tag, unseen.remove(&id)).boxed().await;
+            while let Some((id, location)) = ids.pop_last() {
+                let outcome = self.version(remote, &id, &location, unseen.remove(&id)).boxed().await;
                 problems.note(outcome.map_err(|failure| about(&id, failure)));
             }
             let mut package = json!({"name": name, "type": "Application"});
@@ -123,12 +139,12 @@ impl Scanner {
         &self,
         remote: &Remote,
         id: &VersionId,
-        tag: &str,
+        location: &Location<'_>,
         known: Option<Published>,
     ) -> Result<(), Failure> {
         let registry = remote.registry().await?;
         let had_verification = known.as_ref().is_some_and(Published::has_verification);
-        let address = registry.access.address();
+        let address = remote.repository.address()?;
         let known = match known.filter(|it| it.draft.is_none()) {
             Some(known) => Some(known),
             // The watch may be behind, and a pin must not be overwritten.
@@ -146,14 +162,20 @@ impl Scanner {
         {
             self.mark(&known, true).await?;
             let verified = async {
-                if remote.verifier.is_none() {
-                    return Ok(None);
+                if remote.verifier.is_none() || remote.repository.has_index() {
+                    return remote.refuse_verification().map(|()| None);
                 }
                 let (manifest, _) = Image::manifest(registry, id.package(), Part::Manifest(pin)).await?;
                 remote.verify(registry, id.package(), [pin, &digest(&manifest)]).await
             };
             let verified = self.report_verification(id, verified.boxed().await, had_verification).await;
-            if registry.has_digest(id.package(), tag, pin).boxed().await? {
+            let (is_unchanged, change) = match location {
+                Location::Tag(tag) => (registry.has_digest(id.package(), tag, pin).boxed().await?, "its tag has moved"),
+                Location::Archive(entry) => {
+                    (entry.digest.as_ref().is_none_or(|it| it == pin), "its digest in the index has changed")
+                }
+            };
+            if is_unchanged {
                 return verified;
             }
             // The pinned manifest may have been removed when the tag moved.
@@ -162,11 +184,12 @@ impl Scanner {
                 "publish changes as a new version, or delete ApplicationPackageVersion {} to accept them",
                 known.meta.name
             );
-            return Err(Code::TagMoved
-                .failure(format!("its tag has moved; {pin} is still what is installed"))
-                .hint(hint));
+            return Err(Code::TagMoved.failure(format!("{change}; {pin} is still what is installed")).hint(hint));
         }
-        let read = remote.read(registry, id.package(), Part::Tag(tag)).boxed().await;
+        let read = match location {
+            Location::Tag(tag) => remote.read(registry, id.package(), Part::Tag(tag)).boxed().await,
+            Location::Archive(entry) => remote.read_chart(id, entry).boxed().await,
+        };
         let verified = read.as_ref().map(|((_, signer), _)| signer.clone()).map_err(Failure::clone);
         let status = async {
             let ((source, signer), digest) = read?;
@@ -174,7 +197,7 @@ impl Scanner {
             let notes =
                 match source.get(CHANGELOG).is_some() || signer.is_some() || remote.repository.charts().len() > 0 {
                     true => source.clone(),
-                    false => release(registry, id.package(), tag).await.unwrap_or_default(),
+                    false => release(registry, id.package(), &id.tag()).await.unwrap_or_default(),
                 };
             describe(id.clone(), source, notes, json!({"repository": address, "digest": digest})).await
         };
@@ -274,6 +297,28 @@ impl Scanner {
         let labels = json!({EXISTS_LABEL: exists.to_string()});
         self.cluster.label_version(&version.meta.name, &labels).boxed().await.map_err(|error| api_failure(&error))
     }
+}
+
+async fn tagged_versions<'a>(remote: &Remote, name: &str) -> Result<BTreeMap<VersionId, Location<'a>>, Failure> {
+    let discovered = |tag: &str| remote.repository.discovered(name, tag);
+    let tags = remote.registry().await?.tags(name, VERSIONS_PER_PACKAGE, |tag| discovered(tag).is_some()).await?;
+    // Of `1.0.0` and `v1.0.0`, the first counts.
+    Ok(tags.into_iter().rev().filter_map(|tag| Some((discovered(&tag)?, Location::Tag(tag)))).collect())
+}
+
+fn indexed_versions<'a>(
+    remote: &Remote,
+    index: &'a Index,
+    name: &str,
+) -> Result<BTreeMap<VersionId, Location<'a>>, Failure> {
+    let versions = BTreeMap::from_iter(index.versions(name)?.iter().filter_map(|(version, entry)| {
+        Some((remote.repository.discovered(name, &version.to_string())?, Location::Archive(entry)))
+    }));
+    if versions.len() > VERSIONS_PER_PACKAGE {
+        let message = format!("chart '{name}' has more than {VERSIONS_PER_PACKAGE} versions");
+        return Err(Code::TooManyTags.failure(message).hint("limit them with `versions` in spec.charts"));
+    }
+    Ok(versions)
 }
 
 /// The status of a version; `notes` are the files among which its changelog is.

@@ -103,7 +103,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
 }
 
 fn script(args: &Dev) -> Result<Script, Report> {
-    let script = crate::local_package::script(&args.package, args.settings.as_deref())?;
+    let script = crate::local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     if args.name.is_some() || args.grants.is_some() || !script.settings.is_empty() || !script.change.settings.is_empty()
     {
         return Err(Report::new(

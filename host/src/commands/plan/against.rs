@@ -76,10 +76,7 @@ async fn real(args: &Plan, id: &ApplicationId, script: Script) -> Result<TargetC
     let cluster = Cluster::new(barbless_cluster::harmless(client.clone()));
     let said = said(&cluster, id).await?;
     // The settings of dev.yaml are those of an author; here the operator has the word.
-    let settings = match &args.settings {
-        Some(_) => Value::Object(script.settings),
-        None => said.settings,
-    };
+    let settings = if args.has_settings() { Value::Object(script.settings) } else { said.settings };
     Ok(TargetCluster { client, words, said: RunOutput { settings, ..said }, devcluster: None, _copy: None })
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn prepare(
         let spec = ModuleConfigSpec::deserialize(&config["spec"])
             .map_err(|it| at(Report::of(Code::BadModuleConfig.as_str(), &it)))?;
         said.maintenance = spec.maintenance.is_some();
-        if args.settings.is_none() {
+        if !args.has_settings() {
             let converted = latest_settings(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;
             said.settings = converted.map_err(|failure| at(failure.into()))?.1;
         }

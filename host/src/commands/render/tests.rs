@@ -57,7 +57,7 @@ fn values_are_merged_in_the_order_of_helm() {
         "--set-literal",
         "h={x},y",
     ]);
-    let values = Value::Object(given::values(&args).unwrap());
+    let values = Value::Object(args.value_flags().chart_values().unwrap());
     assert_eq!(
         values,
         json!({
@@ -66,9 +66,11 @@ fn values_are_merged_in_the_order_of_helm() {
         })
     );
     assert!(values["b"].is_i64() && values["a"]["z"].is_f64());
-    let bad = given::values(&parse(&["chart", "--set", "a"])).unwrap_err();
+    let settings = args.value_flags().read().unwrap();
+    assert_eq!([&settings["a"], &settings["c"]], [&json!({"x": null, "z": 2}), &json!([1])]);
+    let bad = parse(&["chart", "--set", "a"]).value_flags().read().unwrap_err();
     assert_eq!((bad.message.as_str(), bad.exit), ("failed parsing --set data: key \"a\" has no value", Exit::Usage));
-    let bad = given::values(&parse(&["chart", "--set-file", "a=/no/such/file"])).unwrap_err();
+    let bad = parse(&["chart", "--set-file", "a=/no/such/file"]).value_flags().read().unwrap_err();
     assert_eq!(bad.exit, Exit::NotFound);
 }
 

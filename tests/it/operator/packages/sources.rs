@@ -1,6 +1,9 @@
-//! Credentials from a Secret, channels, and Helm charts in a registry.
+//! Credentials from a Secret, channels, and Helm charts in a registry or a chart repository.
+
+use axum::response::IntoResponse as _;
 
 use super::*;
+use crate::chart_server::{ChartServer, LOGIN, archive, entry, index};
 
 pub(super) async fn add_repository(stage: &Stage, name: &str, spec: Value) {
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
@@ -91,6 +94,69 @@ async fn charts_that_helm_has_pushed_are_installed_and_updated() {
     push("1.0.1+build.7").await.unwrap();
     scan_again(&stage, name).await;
     stage.shows("a", "version", json!("1.0.1+build.7")).await;
+    stage.ready("a").await;
+    remove_all(&stage, name).await;
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chart_repository_is_scanned_pinned_followed_and_never_verified() {
+    let denied = || axum::http::StatusCode::UNAUTHORIZED.into_response();
+    let server = ChartServer::start(move |_, login| (login != LOGIN).then(denied)).await;
+    let publish = |versions: &[(&str, &str)]| {
+        let entries = versions.iter().map(|(version, word)| {
+            let (file, archive) = (format!("web-{version}.tgz"), archive(version, word));
+            server.put(&format!("/{file}"), archive.clone());
+            entry(version, &file, &archive)
+        });
+        server.put("/index.yaml", index(&Vec::from_iter(entries)));
+    };
+    publish(&[("0.9.0", "old"), ("1.0.0", "hello")]);
+    let stage = Stage::new().await;
+    let name = &format!("i-{}", stage.api.namespace());
+    let path = format!("/apis/{API}/packagerepositories/{name}");
+    let edit = async |spec: Value| stage.request("PATCH", &path, &json!({"spec": spec})).await.unwrap();
+    let scanned = async |outcome: &str| {
+        until(&stage, Kind::Repository, name, |it| condition(it, "LastOperationScanFinished") == outcome).await
+    };
+    let _scanner = scanner(&stage).await;
+    let registry = json!({"repo": format!("http://{}", server.host), "login": "user", "password": "secret"});
+    add_repository(&stage, name, json!({"registry": registry})).await;
+    scanned("False/RepositoryEmpty").await;
+    edit(json!({"charts": [{"name": "web", "versions": ">=1"}]})).await;
+    scanned("True/Succeeded").await;
+    let operator = stage.operator(&[]).await;
+    install(&stage, name, "web", json!({"versions": "~1.0"})).await;
+    stage.shows("a", "word", json!("hello")).await;
+    stage.ready("a").await;
+    assert!(!server.requests().iter().any(|it| it.contains("0.9.0")));
+
+    publish(&[("0.9.0", "old"), ("1.0.0", "hello"), ("1.0.1", "newer")]);
+    scan_again(&stage, name).await;
+    stage.shows("a", "word", json!("newer")).await;
+    stage.ready("a").await;
+
+    // A replica that starts now gets what was scanned, from its cache or not at all.
+    let fetch = async |cache: Option<&str>, version: &str| {
+        let catalogue = Catalogue::new(stage.cluster.clone(), Vec::new(), cache.map(|it| stage.path(it)));
+        let fetched = catalogue.bundles(Some(name), "web").fetch(version).await;
+        fetched.map(|it| crate::cli::text(it.get("values.yaml").unwrap())).map_err(|it| it.reason)
+    };
+    assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap(), "word: newer");
+    assert_eq!(fetch(None, "0.9.0").await.unwrap_err(), "VersionNotFound");
+    publish(&[("1.0.0", "hello"), ("1.0.1", "replaced")]);
+    edit(json!({"scanInterval": "5h"})).await;
+    scanned("False/TagMoved").await;
+    assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap(), "word: newer");
+    assert_eq!(fetch(None, "1.0.1").await.unwrap_err(), "VersionNotFound");
+
+    publish(&[("1.0.0", "hello"), ("1.0.1", "newer")]);
+    let key = rcgen::KeyPair::generate().unwrap().public_key_pem();
+    edit(json!({"verify": {"publicKeys": [key]}})).await;
+    scanned("False/BadVerification").await;
+    assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap_err(), "BadVerification");
+    edit(json!({"verify": null})).await;
+    scanned("True/Succeeded").await;
     stage.ready("a").await;
     remove_all(&stage, name).await;
     operator.stop().await;

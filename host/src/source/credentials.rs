@@ -1,25 +1,54 @@
-//! Finds registry credentials in Docker's configuration, and asks the credential helper that it names.
+//! The credentials and the CA of a registry: from flags, from Helm's and Docker's configuration, or from the credential
+//! helper that those name.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use barbless_domain::catalogue::repository::Credentials;
+use barbless_domain::catalogue::repository::{Access, Credentials};
+use barbless_domain::reason::Code;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
 use barbless_operator::catalog::image::DOCUMENT_BYTES;
 use barbless_operator::catalog::layout::read_file;
 use serde_json::Value;
 
-/// In this order: the helper of the host, its entry in `auths`, the default helper.
-pub(super) fn of_docker(host: &str) -> Result<Option<Credentials>, Report> {
+/// The text of `--ca-file`; empty without one.
+pub(crate) fn read_ca(path: Option<&Path>) -> Result<String, Report> {
+    let bytes = path.map(|path| read_file(path, DOCUMENT_BYTES)).transpose()?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The password of `--password-stdin`.
+pub(crate) fn read_password() -> Result<String, Report> {
+    let password = std::io::read_to_string(std::io::stdin().take(DOCUMENT_BYTES))
+        .map_err(|error| Report::new(Code::BadArgument.as_str(), format!("reading the password: {error}")))?;
+    Ok(password.trim_end_matches(['\r', '\n']).to_owned())
+}
+
+/// Helm's login for a registry, or else Docker's.
+pub(super) fn stored(access: &Access) -> Result<Option<Credentials>, Report> {
+    of_config(super::helm_config::registry_config(), access)?.map_or_else(|| of_docker(access), |it| Ok(Some(it)))
+}
+
+/// Docker's login for a registry.
+pub(crate) fn of_docker(access: &Access) -> Result<Option<Credentials>, Report> {
     let folder =
         std::env::var_os("DOCKER_CONFIG").map(Into::into).or_else(|| Some(std::env::home_dir()?.join(".docker")));
-    let Some(path) = folder.map(|it| it.join("config.json")).filter(|it| it.is_file()) else { return Ok(None) };
+    of_config(folder.map(|it| it.join("config.json")), access)
+}
+
+/// In this order: the helper of the host, its entry in `auths`, the default helper.
+fn of_config(path: Option<PathBuf>, access: &Access) -> Result<Option<Credentials>, Report> {
+    let Some(path) = path.filter(|it| it.is_file()) else { return Ok(None) };
     let bytes = read_file(&path, DOCUMENT_BYTES)?;
-    let stored =
-        Credentials::from_docker_config(&bytes, host).map_err(|it| Report::from(it).at(path.display().to_string()))?;
+    if bytes.trim_ascii().is_empty() {
+        return Ok(None);
+    }
+    let stored = Credentials::from_docker_config(&bytes, &access.address())
+        .map_err(|it| Report::from(it).at(path.display().to_string()))?;
     let config: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-    let server = if host == "docker.io" { "https://index.docker.io/v1/" } else { host };
+    let server = if access.is_docker_hub() { "https://index.docker.io/v1/" } else { access.host.as_str() };
     let from = |helper: &Value| {
         let program = format!("docker-credential-{}", helper.as_str().filter(|it| !it.is_empty())?);
         // The registry may need no credentials.

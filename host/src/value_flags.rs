@@ -1,0 +1,131 @@
+//! Values that the user gives: files, then the `--set` family, in Helm's order.
+
+use std::cell::Cell;
+use std::io::Read as _;
+use std::path::Path;
+
+use barbless_domain::reason::Code;
+use barbless_engine::bundle;
+use barbless_engine::report::{Exit, Report};
+use barbless_template::{self as template, Assigned};
+use serde_json::{Map, Value};
+
+use crate::cli::ValueFlags;
+
+/// Bytes of one file of values.
+const FILE_BYTES: u64 = 4 * 1024 * 1024;
+
+impl ValueFlags {
+    /// The values of a chart, merged as Helm merges them, for `spec.settings`. Nulls are kept.
+    pub(crate) fn read(&self) -> Result<Value, Report> {
+        let mut values = Value::Object(self.chart_values()?);
+        restore_integers(&mut values);
+        Ok(values)
+    }
+
+    /// `spec.settings` for the chart or package at this path.
+    pub(crate) fn read_for(&self, package: &Path) -> Result<Value, Report> {
+        if bundle::chart::is_chart(package) { self.read() } else { self.package_settings().map(Value::Object) }
+    }
+
+    /// Values with Helm's types: numbers are floats, except the whole numbers of `--set`.
+    pub(crate) fn chart_values(&self) -> Result<Map<String, Value>, Report> {
+        let mut given = Map::new();
+        for path in &self.values {
+            let more =
+                template::read_values(&path.display().to_string(), &text_of(path)?, &template::Limits::default());
+            let more = more.map_err(|error| {
+                let report = Report::new(error.code(), error.to_string()).exit(Exit::Usage);
+                Report { hint: error.hint().map(str::to_owned), ..report }
+            })?;
+            template::merge(&mut given, more);
+        }
+        assign(self, &mut given)?;
+        Ok(given)
+    }
+
+    /// Settings of a package: YAML as Kubernetes reads it.
+    pub(crate) fn package_settings(&self) -> Result<Map<String, Value>, Report> {
+        let mut given = Map::new();
+        for path in &self.values {
+            let bad = |code: Code, why: &str| Report::new(code.as_str(), why).at(path.display().to_string());
+            let document = barbless_yaml::from_str(&text_of(path)?, serde_saphyr::Options::default());
+            match document.map_err(|error| bad(Code::BadYaml, &error.to_string()).exit(Exit::Usage))? {
+                Value::Object(more) => template::merge(&mut given, more),
+                Value::Null => {}
+                _ => return Err(bad(Code::BadSettings, "settings must be an object")),
+            }
+        }
+        assign(self, &mut given)?;
+        // `--set-json` gives floats.
+        given.values_mut().for_each(restore_integers);
+        Ok(given)
+    }
+}
+
+/// Writes `2.0` as `2`, as the API server does, so that stored settings compare equal to given ones.
+fn restore_integers(value: &mut Value) {
+    const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(restore_integers),
+        Value::Object(entries) => entries.values_mut().for_each(restore_integers),
+        _ => {
+            if let Some(whole) =
+                value.as_f64().filter(|it| value.is_f64() && it.fract() == 0.0 && it.abs() <= EXACT_MAX)
+            {
+                *value = Value::from(whole as i64);
+            }
+        }
+    }
+}
+
+fn assign(args: &ValueFlags, given: &mut Map<String, Value>) -> Result<(), Report> {
+    // The template library passes on words only, so how it ends is kept beside them.
+    let missing = Cell::new(false);
+    let read = |name: &str| {
+        text_of(Path::new(name)).map_err(|report| {
+            missing.set(report.exit == Exit::NotFound);
+            format!("{name}: {}", report.message)
+        })
+    };
+    let family: [(&str, &[String], Assigned<'_>); 5] = [
+        ("--set-json", &args.set_json, Assigned::Json),
+        ("--set", &args.set, Assigned::Typed),
+        ("--set-string", &args.set_string, Assigned::Text),
+        ("--set-file", &args.set_file, Assigned::File(&read)),
+        ("--set-literal", &args.set_literal, Assigned::Literal),
+    ];
+    for (flag, lines, how) in family {
+        for line in lines {
+            template::assign(given, line, how).map_err(|message| {
+                // The line itself may hold a secret.
+                let exit = if missing.get() { Exit::NotFound } else { Exit::Usage };
+                Report::new(Code::BadSet.as_str(), format!("failed parsing {flag} data: {message}")).exit(exit)
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// The text of a file, or of standard input for `-`.
+fn text_of(path: &Path) -> Result<String, Report> {
+    let place = path.display().to_string();
+    let bytes = if path == Path::new("-") {
+        let mut bytes = Vec::new();
+        std::io::stdin()
+            .lock()
+            .take(FILE_BYTES + 1)
+            .read_to_end(&mut bytes)
+            .map_err(|error| Report::new(Code::FileUnreadable.as_str(), error.to_string()).at("standard input"))?;
+        if bytes.len() as u64 > FILE_BYTES {
+            return Err(Report::new(Code::FileTooLarge.as_str(), format!("larger than {FILE_BYTES} bytes"))
+                .at("standard input"));
+        }
+        bytes
+    } else {
+        bundle::read_bounded(path, FILE_BYTES).map_err(|report| report.at(place.clone()))?
+    };
+    barbless_yaml::decode(&bytes)
+        .map(String::from)
+        .map_err(|error| Report::new(Code::NotUtf8.as_str(), error.to_string()).at(place).exit(Exit::Usage))
+}
