@@ -19,7 +19,7 @@ USER 65532:65532
 LABEL org.opencontainers.image.title="barbless" \
       org.opencontainers.image.description="Runs the hooks of Kubernetes packages in a WebAssembly sandbox" \
       org.opencontainers.image.licenses="Apache-2.0"
-EXPOSE 8080 9443
+EXPOSE 8080 10250
 ENV BARBLESS_DATA_DIR=/data
 VOLUME /data
 ENTRYPOINT ["/usr/local/bin/barbless"]

@@ -67,6 +67,10 @@ rbac:
   # Add Applications to the built-in roles view, edit and admin. Anyone who can create an Application can install any
   # available package in that namespace.
   aggregateToDefaultRoles: false
+  # Let the operator install cluster add-ons such as cert-manager and Kyverno: it may write every kind in every namespace, and
+  # has `bind` and `escalate`. THIS IS CLUSTER-ADMIN IN EFFECT, whatever `watchNamespace` and `workloads` say. Only grants,
+  # approvals and the policy then limit a package (docs/operating/installation.md).
+  clusterAddons: false
   # RBAC permissions for installing applications whose grant names no ServiceAccount. The operator is automatically
   # allowed to impersonate those named in `config.grants[].serviceAccount`.
   workloads:
@@ -89,6 +93,14 @@ webhook:
   enabled: true
   failurePolicy: Fail
   timeoutSeconds: 10
+  # The Pods' HTTPS port, which also serves the inspect API. The firewall of a private GKE cluster allows 10250.
+  port: 10250
+
+# Run in the node's network, for an API server that cannot reach Pod IPs. Set `webhook.port` and `metricsPort` to ports that
+# are free on the nodes; the kubelet has 10250.
+hostNetwork: false
+# The Pods' HTTP port, for probes and metrics.
+metricsPort: 8080
 
 # Reject manual changes to the rendered objects of applications that are not in maintenance mode.
 protection:

@@ -7,6 +7,7 @@ pub(crate) mod admission;
 mod api;
 pub(crate) mod chart;
 pub(crate) mod debug;
+mod depends_on;
 mod drift;
 mod election;
 mod isolation;
@@ -14,6 +15,7 @@ mod killed;
 mod life;
 pub(crate) mod observability;
 mod packages;
+mod rbac;
 mod shards;
 
 use std::path::PathBuf;

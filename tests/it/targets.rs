@@ -41,6 +41,7 @@ const SCENARIOS: &[&str] = &[
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("operator::shards::all_replicas_use_the_key_that_one_of_them_creates", "its operators watch all namespaces"),
+    ("operator::depends_on::another_namespace_needs_a_grant", "its operators watch all namespaces"),
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
@@ -81,6 +82,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
+    ("operator::rbac::", "a review that fails counts as allowed, so the release would begin"),
     ("operator::shards::processes::", "have faults of their own"),
     ("reference::", "generates a page of the docs from the metrics"),
     (

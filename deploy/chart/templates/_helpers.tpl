@@ -10,6 +10,15 @@ barbless, and those outside of it are named after the namespace.
 {{ if dig "enabled" false (.Values.persistence | default dict) }}StatefulSet{{ else }}Deployment{{ end }}
 {{- end }}
 
+{{/* The defaults are for `helm upgrade --reuse-values` from a version without these values. */}}
+{{- define "barbless.httpsPort" -}}
+{{ .Values.webhook.port | default 10250 | int }}
+{{- end }}
+
+{{- define "barbless.httpPort" -}}
+{{ .Values.metricsPort | default 8080 | int }}
+{{- end }}
+
 {{- define "barbless.modulesNamespace" -}}
 {{ .Values.modules.namespace | default (print .Release.Namespace "-modules") }}
 {{- end }}

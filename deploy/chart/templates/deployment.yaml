@@ -3,6 +3,14 @@
 {{- if and (gt $shards 1) .Values.watchNamespace }}
 {{- fail "shards must be 1 with watchNamespace: a namespace belongs to one shard" }}
 {{- end }}
+{{- $httpsPort := include "barbless.httpsPort" . }}
+{{- $httpPort := include "barbless.httpPort" . }}
+{{- if eq $httpsPort $httpPort }}
+{{- fail "webhook.port and metricsPort must differ" }}
+{{- end }}
+{{- if and .Values.hostNetwork (has "10250" (list $httpsPort $httpPort)) }}
+{{- fail "with hostNetwork, port 10250 belongs to the kubelet: set webhook.port to a free one, such as 10260" }}
+{{- end }}
 apiVersion: apps/v1
 kind: {{ include "barbless.kind" . }}
 {{ include "barbless.own" . }}
@@ -23,7 +31,12 @@ spec:
         {{- end }}
   {{- else }}
   strategy:
+    {{- if .Values.hostNetwork }}
+    # A new Pod may need the ports of an old one.
+    rollingUpdate: {maxUnavailable: 1, maxSurge: 0}
+    {{- else }}
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+    {{- end }}
   {{- end }}
   selector:
     matchLabels:
@@ -37,6 +50,10 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: barbless
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
       # The Service would become variables such as BARBLESS_PORT, and the program reads its flags from BARBLESS_*.
       enableServiceLinks: false
       # preStop, 20 s for applications to finish their writes, then open requests and the last spans.
@@ -70,8 +87,8 @@ spec:
             - operator
             - --config=/etc/barbless/config.yaml
             - --data-dir=/data/barbless
-            - --listen={{ .Values.bindAddress }}:8080
-            - --secure-listen={{ .Values.bindAddress }}:9443
+            - --listen={{ .Values.bindAddress }}:{{ $httpPort }}
+            - --secure-listen={{ .Values.bindAddress }}:{{ $httpsPort }}
             - {{ print "--log-level=" .Values.log.level | quote }}
             - --log-format={{ .Values.log.format }}
             {{- if .Values.webhook.enabled }}
@@ -110,8 +127,8 @@ spec:
             - {{ toJson . }}
             {{- end }}
           ports:
-            - {name: http, containerPort: 8080}
-            - {name: https, containerPort: 9443}
+            - {name: http, containerPort: {{ $httpPort }}}
+            - {name: https, containerPort: {{ $httpsPort }}}
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5

@@ -115,4 +115,17 @@ rules:
 {{ include "barbless.binding" (list $ $name . "ClusterRole" $name) }}
 {{- end }}
 {{- end }}
+{{- if .Values.rbac.clusterAddons }}
+---
+# Add-ons bring custom resources of any group, and roles with permissions that the operator does not hold.
+{{- $name = print $global ":cluster-addons" }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . $name "") }}
+rules:
+  - {apiGroups: ["*"], resources: ["*"], verbs: [get, list, watch, create, update, patch, delete]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles, roles], verbs: [bind, escalate]}
+---
+{{ include "barbless.binding" (list . $name "" "ClusterRole" $name) }}
+{{- end }}
 {{- end }}

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 mod approval;
+mod depends_on;
 mod drift;
 mod module;
 mod release;
@@ -21,6 +22,7 @@ mod update;
 mod verify;
 
 pub use approval::{ApplicationApproval, ApplicationApprovalSpec, PendingApproval, PendingDeletion};
+pub use depends_on::DependencyReference;
 pub use drift::{DriftDetection, DriftMode, IgnoreRule};
 pub use module::{Module, ModuleConfig, ModuleConfigSpec, ModuleConfigStatus, ModuleSpec};
 pub use release::{CrdPolicy, ReleaseSettings};
@@ -133,6 +135,10 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = barbless_domain::settings_from::SOURCES_MAX))]
     pub settings_from: Vec<SettingsReference>,
+    /// Applications that must be ready before this one is installed or upgraded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = barbless_domain::depends_on::DEPENDENCIES_MAX))]
+    pub depends_on: Vec<DependencyReference>,
     /// Maintenance mode. Stops reconciliation of the application's objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
@@ -163,6 +169,9 @@ pub struct BlockedBy {
     /// The binding of that hook that is not synchronised.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binding: Option<String>,
+    /// The first Application of `spec.dependsOn` that an installation or upgrade waits for, as `NAMESPACE/NAME`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dependency: Option<String>,
     /// The module that fails or awaits approval before this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module: Option<String>,

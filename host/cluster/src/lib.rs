@@ -31,6 +31,7 @@ mod module;
 mod perform;
 mod policy;
 mod preview;
+mod rbac;
 mod recent;
 mod record;
 mod release;

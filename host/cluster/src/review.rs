@@ -70,10 +70,13 @@ impl Cluster {
         Ok(live.and_then(|live| live["data"]["client-ca-file"].as_str().map(str::to_owned)))
     }
 
-    async fn review(&self, group: &str, kind: &str, spec: Value) -> Result<Value, Error> {
+    pub(crate) async fn review(&self, group: &str, kind: &str, spec: Value) -> Result<Value, Error> {
         let object = v1(group, kind, "", "");
         let resource = self.resolve(&object.gvk).await?;
-        let review = json!({"apiVersion": object.gvk.api_version(), "kind": kind, "spec": spec});
+        let mut review = json!({"apiVersion": object.gvk.api_version(), "kind": kind});
+        if !spec.is_null() {
+            review["spec"] = spec;
+        }
         let answer = self.create_in(&Target { resource: &resource, object: &object }, "barbless", &review).await?;
         Ok(answer["status"].clone())
     }

@@ -55,6 +55,7 @@ pub struct Trust {
     across_namespaces: bool,
     take_over: bool,
     take_over_from: Vec<String>,
+    depends_on_namespaces: Vec<String>,
     permissions: Vec<Permission>,
     interfaces: Option<BTreeSet<Interface>>,
     extra_interfaces: BTreeSet<Interface>,
@@ -110,6 +111,13 @@ impl Trust {
         any(&self.take_over_from, namespace)
     }
 
+    /// Internal. Patterns of the other namespaces whose Applications `spec.dependsOn` may name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn depends_on_namespaces(&self) -> &[String] {
+        &self.depends_on_namespaces
+    }
+
     /// The same without any HTTP destination.
     #[must_use]
     pub fn without_http(self) -> Self {
@@ -133,7 +141,7 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 12] = [
+        const KEYS: [&str; 13] = [
             "asRequested",
             "permissions",
             "interfaces",
@@ -145,6 +153,7 @@ impl Trust {
             "externalIPs",
             "takeOver",
             "takeOverFrom",
+            "dependsOnNamespaces",
             "enforcement",
         ];
         let mut reader = Reader::new(document);
@@ -232,6 +241,8 @@ struct Rule {
     take_over: bool,
     #[serde(default)]
     take_over_from: Vec<String>,
+    #[serde(default)]
+    depends_on_namespaces: Vec<String>,
     service_account: Option<String>,
     limits: Option<Value>,
 }
@@ -250,6 +261,7 @@ impl Rule {
             across_namespaces: self.as_requested && !self.modules.is_empty(),
             take_over: self.take_over,
             take_over_from: self.take_over_from,
+            depends_on_namespaces: self.depends_on_namespaces,
             permissions: self.permissions,
             interfaces: self.interfaces,
             extra_interfaces: self.extra_interfaces,

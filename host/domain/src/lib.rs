@@ -14,6 +14,8 @@ pub mod configuration;
 pub mod converge;
 pub mod deckhouse;
 pub mod declaration;
+#[doc(hidden)]
+pub mod depends_on;
 pub mod drift;
 pub mod effect;
 pub mod election;
@@ -40,6 +42,8 @@ pub mod pace;
 pub mod package;
 pub mod pipeline;
 pub mod queue;
+#[doc(hidden)]
+pub mod rbac;
 pub mod reason;
 pub mod release;
 pub mod request;

@@ -29,6 +29,7 @@ use crate::status::{Facts, Probe, Status, StatusCondition};
 mod acts;
 mod answers;
 mod approval;
+mod depends_on;
 mod drift;
 mod drift_correction;
 mod freeze;
@@ -410,6 +411,7 @@ impl App {
         same_wish
             && on_its_way
             && self.missing_settings().is_none()
+            && !self.is_waiting_for_dependencies()
             && !self.removing
             && self.unmet().is_empty()
             && !self.facts.has_news()
@@ -440,6 +442,7 @@ impl App {
             let shown = new.recorded.version.is_some() || (self.id.is_module() && new.recorded.generation > 0);
             self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
+        self.follow_dependencies(old.as_deref(), now, out);
         self.turns.asked = false;
         self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings != new.settings);
         let skips_changed = old.as_ref().is_some_and(|old| old.skip_hooks != new.skip_hooks);

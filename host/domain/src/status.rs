@@ -25,6 +25,7 @@ use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
 mod activity;
 mod approval;
 mod availability;
+mod depends_on;
 mod disabled;
 mod facts;
 mod frozen;
@@ -226,6 +227,7 @@ pub(crate) fn of(app: &App) -> Status {
         frozen::mark(&mut status, why);
     }
     approval::mark(&mut status, app);
+    depends_on::mark(&mut status, app);
     status
 }
 
@@ -563,6 +565,9 @@ pub(crate) fn progress(app: &App) -> String {
         }
         let what = if app.missing_settings().is_some() { "settings" } else { "requirements" };
         return format!("frozen until its {what} are known");
+    }
+    if app.is_waiting_for_dependencies() {
+        return "waiting for the Applications in spec.dependsOn".to_owned();
     }
     if let Some(other) = &app.facts().held_up_by {
         return format!("{HELD_UP_BY}module/{other}");

@@ -8,8 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::{MalformedApplication, SeenApplication};
-use barbless_domain::configuration::Configuration;
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::converge::Provided;
+use barbless_domain::depends_on::{self, ApplicationRef, DependencyNode, DependencyStatus};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform, parse_version};
@@ -39,6 +41,14 @@ impl ObservedApplication {
                 || conditions.any(|it| it.kind == "Installed" && it.reason == Code::RequirementsUnmet))
     }
 
+    fn dependency_node(&self) -> Option<DependencyNode> {
+        match self {
+            Self::Valid(seen) => Some(seen.dependency_node()),
+            Self::Malformed(_) => Some(DependencyNode::default()),
+            Self::Gone => None,
+        }
+    }
+
     /// The version with which it meets the requirements of others.
     fn provides(&self) -> Option<&str> {
         let Self::Valid(seen) = self else { return None };
@@ -65,6 +75,8 @@ pub struct Fleet {
     pub(crate) listed: watch::Sender<u64>,
     /// There may be a member without a supervisor.
     pub(crate) arrivals: watch::Sender<()>,
+    /// The result of [`Self::dependencies`] may have changed.
+    pub(crate) dependency_changes: watch::Sender<()>,
 }
 
 #[derive(Debug, Default)]
@@ -109,7 +121,7 @@ impl Namespace {
 
 impl Fleet {
     pub(crate) fn new(configuration: Configuration, unlisted_modules: Option<BTreeSet<String>>) -> Self {
-        let (namespaces, provided, synced, leading, relists, listed, arrivals) = Default::default();
+        let (namespaces, provided, synced, leading, relists, listed, arrivals, dependency_changes) = Default::default();
         Self {
             namespaces,
             configuration: watch::Sender::new(configuration),
@@ -120,6 +132,7 @@ impl Fleet {
             relists,
             listed,
             arrivals,
+            dependency_changes,
         }
     }
 
@@ -156,6 +169,25 @@ impl Fleet {
         }
     }
 
+    /// The state of an Application's `spec.dependsOn`. Every replica sees all Applications, whatever its shards.
+    pub(crate) fn dependencies(&self, seen: &SeenApplication, watched: Option<&str>) -> Vec<DependencyStatus> {
+        if seen.application.spec.depends_on.is_empty() {
+            return Vec::new();
+        }
+        let node_of = |seen: &SeenApplication| {
+            let mut node = seen.dependency_node();
+            if node.depends_on.iter().any(|it| it.namespace != seen.id.namespace()) {
+                node.granted_namespaces = trust(&self.configuration.borrow(), seen).depends_on_namespaces().to_vec();
+            }
+            node
+        };
+        let own = ApplicationRef { namespace: seen.id.namespace().to_owned(), name: seen.id.name().to_owned() };
+        depends_on::evaluate(&own, &node_of(seen), watched, |it| {
+            let sighting = self.locked().get(&it.namespace)?.members.get(&it.name)?.sighting.borrow().clone();
+            sighting.valid().map(|seen| node_of(&seen)).or_else(|| sighting.dependency_node())
+        })
+    }
+
     /// The configuration in force, and its changes.
     #[must_use]
     pub fn configuration(&self) -> watch::Receiver<Configuration> {
@@ -168,6 +200,7 @@ impl Fleet {
         change(&mut configuration);
         if configuration != *self.configuration.borrow() {
             self.configuration.send_replace(configuration);
+            self.dependency_changes.send_replace(());
             self.refresh(namespaces.values());
             drop(namespaces);
             tracing::info!("the platform or the grants changed");
@@ -238,8 +271,12 @@ impl Fleet {
                 self.arrivals.send_replace(());
                 Member { sighting: watch::Sender::new(ObservedApplication::Gone), supervised: false, handle: None }
             });
-            if member.sighting.send_replace(sighting.clone()).provides() != sighting.provides() || is_first {
+            let before = member.sighting.send_replace(sighting.clone());
+            if before.provides() != sighting.provides() || is_first {
                 changed.insert(key.0.clone());
+            }
+            if before.dependency_node() != sighting.dependency_node() {
+                self.dependency_changes.send_replace(());
             }
             if !member.supervised {
                 forget_if_gone(&mut namespaces, &key);
@@ -255,6 +292,16 @@ impl Fleet {
             .flat_map(|(namespace, it)| it.members.keys().map(|name| (namespace.clone(), name.clone())))
             .collect()
     }
+}
+
+/// What the configuration grants an Application.
+pub(crate) fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
+    let spec = &seen.application.spec;
+    configuration.trust(
+        spec.package_repository_name.as_deref().unwrap_or(LOCAL),
+        &spec.package_name,
+        seen.id.namespace(),
+    )
 }
 
 /// Namespace and name; those of a malformed Application are no [`ApplicationId`].

@@ -223,6 +223,7 @@ impl<'a> Conductor<'a> {
         let mut instance = Instance::new(id.clone(), Arc::new(bundle), Grants::Configured(trust));
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
+        instance.is_operator = true;
         instance.module_repository = origin.map(|it| it.repository.clone());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;

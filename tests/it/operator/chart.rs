@@ -77,6 +77,19 @@ fn shards_and_persistence_reach_the_program() {
     assert_eq!(pod["securityContext"]["fsGroup"], pod["securityContext"]["runAsGroup"]);
 }
 
+#[test]
+fn the_ports_and_the_host_network_reach_the_pods_and_the_network_policy() {
+    let custom = json!({"hostNetwork": true, "webhook": {"port": 10260}, "metricsPort": 10261});
+    for (values, ports) in [(json!({}), [10250, 8080]), (custom, [10260, 10261])] {
+        let objects = rendered(values.clone()).unwrap();
+        let (deployment, ingress) = (own(&objects, "Deployment"), &own(&objects, "NetworkPolicy")["spec"]["ingress"]);
+        let args = arguments(deployment);
+        assert_eq!([args.https.secure_listen.unwrap().port(), args.listen.unwrap().port()], ports);
+        assert_eq!(json!([ingress[0]["ports"][0]["port"], ingress[1]["ports"][0]["port"]]), json!(ports));
+        assert_eq!(deployment["spec"]["template"]["spec"]["hostNetwork"], values["hostNetwork"]);
+    }
+}
+
 /// A cluster whose operator has this configuration.
 struct Installed(&'static str);
 
@@ -120,6 +133,7 @@ fn the_schema_names_what_is_wrong() {
         (json!({"replicas": 1}), "replicas"),
         (json!({"modules": {"enabled": true, "namespace": "barbless-system"}}), "modules.namespace"),
         (json!({"watchNamespace": "Shop"}), "watchNamespace"),
+        (json!({"hostNetwork": true}), "webhook.port"),
         (json!({"watchNamespace": "shop", "shards": 2}), "shards"),
         (json!({"config": {"grants": [{"asRequested": true}]}}), "packages"),
     ] {
@@ -202,6 +216,55 @@ async fn route_webhook(admin: &kube::Client, operator: &Operating) {
     let patch = json!([{"op": "remove", "path": "/webhooks/0/clientConfig/service"},
         {"op": "add", "path": "/webhooks/0/clientConfig/url", "value": url}]);
     ask(admin, "PATCH", &path, patch).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
+    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
+    let (namespace, rbac) = (stage.api.namespace(), "rbac.authorization.k8s.io");
+    let (name, group) = (format!("{namespace}-add-on"), format!("{namespace}.example.com"));
+    let role = json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": {"name": name},
+        "rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]});
+    let binding = json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": {"name": name},
+        "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": name},
+        "subjects": [{"kind": "ServiceAccount", "name": "add-on", "namespace": namespace}]});
+    let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": format!("widgets.{group}")},
+        "spec": {"group": group, "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
+    let widget = json!({"apiVersion": format!("{group}/v1"), "kind": "Widget", "metadata": {"name": "first"}});
+    let objects = [role, binding, definition, widget].map(|it| it.to_string()).join("\n---\n");
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/add-on.yaml", &objects));
+    let permissions = json!([
+        {"apiGroups": [rbac], "kinds": ["ClusterRole", "ClusterRoleBinding"], "verbs": ["apply"], "cluster": true},
+        {"apiGroups": ["apiextensions.k8s.io", group], "kinds": ["CustomResourceDefinition", "Widget"], "verbs": ["apply"], "cluster": true},
+    ]);
+    let mut values = json!({
+        "watchNamespace": namespace, "webhook": {"enabled": false},
+        "config": {"grants": [{"packages": ["shop"], "permissions": permissions}]},
+        "extraArgs": [format!("--packages={}", stage.path("packages").display()), "--lease-duration=10m", "--retry-first=1s", "--retry-max=2s"],
+    });
+    let site = Site::on(stage.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
+    site.install(&chart(values.clone())).await.unwrap();
+    let _operator = start(&stage, as_account(&stage, "barbless").0).await;
+    stage.install("a", "shop", json!({})).await;
+    stage.fails_with("a", "OperatorRbacMissing").await;
+    let application = stage.object("deckhouse.io/v1alpha1", "Application", "a").await;
+    let tip = application["status"]["summary"]["tip"].as_str().unwrap();
+    for part in [
+        "rbac.clusterAddons=true",
+        "[customresourcedefinitions]",
+        "[widgets]",
+        "[clusterrolebindings]",
+        "bind, escalate]",
+    ] {
+        assert!(tip.contains(part), "{tip}");
+    }
+    assert_eq!(stage.config_map("a-config").await, Value::Null);
+    values["rbac"] = json!({"clusterAddons": true});
+    site.upgrade(&chart(values)).await.unwrap();
+    stage.ready("a").await;
+    stage.delete("a").await;
 }
 
 /// On a development cluster the operator has all namespaces; on the shared control plane it has one.

@@ -53,9 +53,10 @@ impl App {
             (Task::Deploy { .. }, _) => {
                 self.lifecycle.pop();
             }
-            (Task::Load { .. }, Answer::Loaded(loaded)) => {
+            (Task::Load { version }, Answer::Loaded(loaded)) => {
                 self.candidate = Some(loaded);
                 self.lifecycle.pop();
+                self.resume_before_dependencies(&version, now);
             }
             (Task::Switch(SwitchAt::Stop), _) => self.become_task(Task::Switch(SwitchAt::Stop)),
             (Task::Switch(_), _) => {
@@ -143,6 +144,10 @@ impl App {
         let next = match (at, answer) {
             (RunAt::Before(index), _) => Task::Run { at: RunAt::Before(index + 1), applies, changed },
             (RunAt::Render, Answer::Rendered(rendered)) => match self.needed(rendered) {
+                Needed::Apply if self.defers_apply(rendered) => {
+                    self.facts.is_change_pending = true;
+                    Task::Run { at: RunAt::Before(0), applies: 0, changed: false }
+                }
                 Needed::Apply => {
                     self.facts.applying();
                     Task::Run { at: RunAt::Apply, applies, changed }

@@ -53,6 +53,9 @@ pub struct BlockedBy {
     /// The binding of that hook that is not synchronised.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<String>,
+    /// The first Application of `spec.dependsOn` that an installation or upgrade waits for, as `NAMESPACE/NAME`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dependency: Option<String>,
     /// The module that fails or awaits approval before this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub module: Option<String>,
@@ -150,10 +153,12 @@ impl App {
         let facts = self.facts();
         let (hook, binding) = facts.degraded.keys().next().cloned().unzip();
         let failing = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
+        let awaited = self.unready_dependencies().into_iter().next().filter(|_| self.is_waiting_for_dependencies());
         // A removal waits for neither.
         let blocked = BlockedBy {
             hook: hook.or_else(|| failing.map(|(hook, _)| hook.clone())).filter(|_| !self.is_removing()),
             binding: binding.filter(|_| !self.is_removing()),
+            dependency: awaited.map(|it| it.target.to_string()),
             module: facts.held_up_by.clone(),
             rollback: facts.refused_rollback.as_ref().map(|it| it.reason.clone()),
         };

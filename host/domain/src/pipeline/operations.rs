@@ -87,6 +87,8 @@ impl App {
         if self.facts.refused_rollback.is_some() {
             return;
         }
+        // The next render shows whether anything is left to wait for.
+        self.facts.is_change_pending = false;
         let update = self.loaded.is_none() || self.updating();
         self.stop_lifecycle(Cause::RollbackRequested, |_| false, out);
         self.push(Task::Rollback(if revision == 0 { RollbackAt::Pin } else { RollbackAt::Apply(revision) }), now);

@@ -32,7 +32,7 @@ pub enum Rollout {
     RollingBack,
     /// The version is being installed.
     Progressing,
-    /// The version cannot be fetched or loaded, or waits for approval. No object has changed.
+    /// The version cannot be fetched or loaded, or waits for approval or a dependency. No object has changed.
     Blocked,
     /// Installing it has failed repeatedly, with this message.
     Failed(String),
@@ -82,6 +82,9 @@ impl App {
         }
         if self.facts.held.is_none() && self.installed_version() == self.desired().map(|it| it.version.as_str()) {
             return self.installed_rollout();
+        }
+        if !is_loaded && self.is_held_by_dependencies() {
+            return Rollout::Blocked;
         }
         let Some((head, failure)) = head.and_then(|head| Some((head, head.failure.as_ref()?))) else {
             return Rollout::Progressing;

@@ -12,6 +12,7 @@ use crate::hook::{Binding, Change, WatchEventType};
 use crate::limits;
 use crate::status::Status;
 
+mod depends_on;
 mod drift;
 mod hooks;
 mod input;

@@ -38,13 +38,19 @@ impl App {
         } else if self.removing || !is_unverified(failure) {
             return false;
         }
+        if self.resume_installed(version, now) {
+            return true;
+        }
+        if is_unapproved {
+            self.lifecycle.fail(failure.clone(), now);
+        }
+        is_unapproved
+    }
+
+    /// Starts the installed version in front of the update to `wanted`. False if it runs already, or cannot.
+    pub(super) fn resume_installed(&mut self, wanted: &str, now: Time) -> bool {
         let is_due = !self.started && !self.facts.suspended && !self.facts.cannot_resume && self.suspension.is_none();
-        let Some(installed) = self.facts.version.clone().filter(|it| is_due && it != version) else {
-            if is_unapproved {
-                self.lifecycle.fail(failure.clone(), now);
-            }
-            return is_unapproved;
-        };
+        let Some(installed) = self.facts.version.clone().filter(|it| is_due && it != wanted) else { return false };
         self.lifecycle.remove(|_| true);
         self.push(Task::Deploy { version: installed.clone() }, now);
         self.push(Task::Load { version: installed }, now);

@@ -515,7 +515,7 @@ reasons! {
         DeletionCheckFailed(Failed,
             "A removal is waiting because Barbless cannot determine what it would delete, or whether it keeps the release.")
             .fix("Check the operator's RBAC permissions. For a deleted Application, you can also set `spec.deletionPolicy`."),
-        DependencyCycle(Usage, "Modules, packages or the objects of a release depend on each other in a cycle.")
+        DependencyCycle(Usage, "Applications, modules, packages or the objects of a release depend on each other in a cycle.")
             .fix("Remove one of the dependencies in the message.").except("1 for the objects of a release"),
         DuplicateObject(Failed, "A CRD in `crds/` is defined a second time.").fix("Keep one copy."),
         FieldConflict(Failed, "Another field manager owns a field that the release sets.")
@@ -586,6 +586,11 @@ reasons! {
             .except("5 if the CRDs of Barbless are missing"),
         Malformed(Failed, "A response of the API server, or a stored document, cannot be parsed."),
         NotFound(Failed, "The object does not exist."),
+        OperatorRbacMissing(Failed, "The operator lacks RBAC permissions that a release needs. Nothing was applied.")
+            .fix("Add the values in the tip to the operator's chart."),
+        RbacMissing(Failed,
+            "Your user, or the ServiceAccount of the grant, lacks RBAC permissions that a release needs. Nothing was applied.")
+            .fix("Bind a role with the rules in the tip."),
         ScopeMismatch(Failed, "A watch names a namespace for a cluster-scoped kind."),
     }
     "Repositories and bundles" {
@@ -647,6 +652,12 @@ reasons! {
     }
     "Requirements" {
         AnyOfUnmet(Failed, "No module of an `anyOf` group is enabled in a matching version."),
+        DependencyNotGranted(Denied, "`spec.dependsOn` names an Application in a namespace that the grant does not cover.")
+            .fix("Add the namespace to `dependsOnNamespaces` in the grant."),
+        DependencyNotReady(Failed, "An Application in `spec.dependsOn` does not exist or is not ready.")
+            .fix("Run `barbless why` for that Application."),
+        DependencyNotWatched(Failed, "`spec.dependsOn` names an Application outside the operator's `--watch-namespace`.")
+            .fix("Remove the entry."),
         KubernetesVersionUnmet(Failed, "The Kubernetes version does not satisfy the package's constraint."),
         ModuleNotEnabled(Failed, "A required module is not enabled.")
             .fix("Enable it; `barbless scheduler` shows the requirements."),
@@ -747,6 +758,7 @@ reasons! {
             .fix("Delete what its delete hooks and `orphanResources` would have deleted."),
         Deleting(Failed, "The application is being deleted."),
         DeletionFailed(Failed, "A step of the deletion failed.").fix("Run `barbless why`."),
+        DependenciesReady(Failed, "All Applications in `spec.dependsOn` are ready."),
         Disabled(Failed, "The module is disabled and has no release."),
         Disabling(Failed, "The module is disabled, and its release is being removed."),
         DisablingFailed(Failed, "A step of removing a disabled module failed.")

@@ -113,7 +113,7 @@ impl Status {
             Activity::Stalled(reason) => (true, reason.as_str(), self.summary.message.clone()),
             Activity::Reconciling(reason) => match Code::parse(reason) {
                 Some(Code::Deleting) => (false, "Deleting", "the application is being deleted".to_owned()),
-                Some(Code::RequirementsUnmet | Code::Disabling) => {
+                Some(Code::RequirementsUnmet | Code::DependencyNotReady | Code::Disabling) => {
                     (false, reason.as_str(), self.summary.message.clone())
                 }
                 _ => return None,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::availability::Availability;
 use super::{Condition, is_denial};
 use crate::approval::APPROVAL_REQUIRED;
+use crate::depends_on::DependencyStatus;
 use crate::event::{Desired, Failure, Loaded, Recorded};
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
@@ -64,6 +65,10 @@ pub struct Facts {
     pub(crate) unmet_in_maintenance: Vec<String>,
     /// The failing module that it waits for.
     pub(crate) held_up_by: Option<String>,
+    /// The state of each entry of `spec.dependsOn`.
+    pub(crate) dependencies: Vec<DependencyStatus>,
+    /// The next run is known to be an upgrade, so it waits for the dependencies before its first hook.
+    pub(crate) is_change_pending: bool,
     /// None until the objects were observed.
     pub(crate) health: Option<Arc<ApplicationHealth>>,
     pub(crate) availability: Availability,
@@ -233,6 +238,7 @@ impl Facts {
         }
         self.reconciled = self.generation;
         self.last_failure = None;
+        self.is_change_pending = false;
         self.served = true;
         self.suspended = false;
         self.installed = true;

@@ -119,6 +119,8 @@ pub struct BlockedBy {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub dependency: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub module: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollback: Option<String>,

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use tokio::sync::watch;
 
 use super::applications::Assignment;
-use super::supervisor::trust;
+use crate::fleet::trust;
 use crate::shared::Shared;
 
 const PAUSE: Duration = Duration::from_secs(1);

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use barbless_cluster::{Error, SeenApplication};
 use barbless_domain::catalogue::LOCAL;
-use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::configuration::Trust;
+use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
@@ -19,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::applications::Assignment;
 use super::updates::Updater;
-use crate::fleet::ObservedApplication;
+use crate::fleet::{ObservedApplication, trust};
 use crate::shared::Shared;
 
 /// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
@@ -148,6 +149,7 @@ impl Supervisor {
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
         instance.approval_source = approval_source;
         instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
+        instance.is_operator = true;
         instance.uid = Some(seen.uid.clone());
         let config = &self.shared.config;
         instance.in_operator_namespace = seen.id.namespace() == config.namespace && config.watch_namespace.is_none();
@@ -156,8 +158,10 @@ impl Supervisor {
         let handle = reconciler::start(services, instance);
         let starting = handle.clone();
         tokio::spawn(async move {
-            let rests =
-                |app: &App| app.desired().is_some() && app.lifecycle().head().is_none_or(|head| head.failure.is_some());
+            let rests = |app: &App| {
+                let has_ended = app.lifecycle().head().is_none_or(|head| head.failure.is_some());
+                app.desired().is_some() && (has_ended || app.is_waiting_for_dependencies())
+            };
             starting
                 .wait_for(|app| {
                     turn.steps.send_replace(());
@@ -186,6 +190,11 @@ impl Supervisor {
         let mut observer = SpecObserver::new(handle.clone());
         Box::pin(updater.resume(&known)).await;
         let mut told = updater.with_selection(&known);
+        let shared = Arc::clone(&self.shared);
+        let mut dependency_changes = shared.fleet.dependency_changes.subscribe();
+        let dependencies =
+            |seen: &SeenApplication| shared.fleet.dependencies(seen, shared.config.watch_namespace.as_deref());
+        observer.set_dependencies(dependencies(&known));
         observer.observe(&told).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
@@ -193,12 +202,19 @@ impl Supervisor {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
                 () = observer.changed() => {
+                    observer.set_dependencies(dependencies(&known));
                     observer.refresh().await;
+                    continue;
+                }
+                Ok(()) = dependency_changes.changed(), if !known.application.spec.depends_on.is_empty() => {
+                    if observer.set_dependencies(dependencies(&known)) {
+                        observer.refresh().await;
+                    }
                     continue;
                 }
                 () = updater.changed(&told.desired) => {
                     Box::pin(updater.decide(&told)).await;
-                    tell(&mut observer, &mut told, updater.with_selection(&known)).await;
+                    tell(&mut observer, &mut told, updater.with_selection(&known), dependencies(&known)).await;
                     continue;
                 }
                 Ok(()) = paused.changed() => {
@@ -252,13 +268,19 @@ impl Supervisor {
                 updater.set_spec(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
-            tell(&mut observer, &mut told, updater.with_selection(&known)).await;
+            tell(&mut observer, &mut told, updater.with_selection(&known), dependencies(&known)).await;
         }
     }
 }
 
-async fn tell(observer: &mut SpecObserver, told: &mut SeenApplication, new: SeenApplication) {
-    if new.desired != told.desired {
+/// A new spec and the current state of its dependencies are one input, so that an upgrade never starts on an older state.
+async fn tell(
+    observer: &mut SpecObserver,
+    told: &mut SeenApplication,
+    new: SeenApplication,
+    dependencies: Vec<DependencyStatus>,
+) {
+    if observer.set_dependencies(dependencies) || new.desired != told.desired {
         observer.observe(&new).await;
     }
     *told = new;
@@ -278,13 +300,4 @@ impl Turn {
         }));
         Self { steps }
     }
-}
-
-pub(super) fn trust(configuration: &Configuration, seen: &SeenApplication) -> Trust {
-    let spec = &seen.application.spec;
-    configuration.trust(
-        spec.package_repository_name.as_deref().unwrap_or(LOCAL),
-        &spec.package_name,
-        seen.id.namespace(),
-    )
 }

@@ -77,6 +77,7 @@ fn diagnose<'a>(
     if let Some(module) = status.blocked_by.as_ref().and_then(|it| it.module.as_ref()) {
         it.suggest(format!("barbless why {}", quoted(&format!("module/{module}"))), "the module that blocks it");
     }
+    it.dependencies(status);
     if let Some(pending) = &status.pending_deletion {
         it.causes.push(vec![link("approval", deletion_message(status, pending))]);
         it.suggest(
@@ -177,6 +178,23 @@ impl Findings {
         self.suggest(format!("kubectl get pods -n {}", quoted(namespace)), "whether the operator runs");
     }
 
+    fn dependencies(&mut self, status: &Status) {
+        let is_unready = |it: &&Condition| it.kind == Code::DependenciesReady && it.status == "False";
+        let Some(Condition { reason, message, .. }) = status.conditions.iter().flatten().find(is_unready) else {
+            return;
+        };
+        let Some(dependency) = status.blocked_by.as_ref().and_then(|it| it.dependency.as_ref()) else {
+            return self.notes.push(format!("the next upgrade would wait: {message}"));
+        };
+        self.causes.push(vec![link("spec.dependsOn", format!("{reason}: {message}"))]);
+        if reason == Code::DependencyNotReady {
+            self.suggest(format!("barbless why {}", quoted(dependency)), "the dependency that it waits for");
+        } else {
+            let (name, namespace) = (&status.summary.name, status.summary.namespace.as_deref().unwrap_or_default());
+            self.suggest(format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"), "fix spec.dependsOn");
+        }
+    }
+
     fn hook(&mut self, status: &Status) {
         let blocked = status.blocked_by.clone().unwrap_or_default();
         let Some(hook) = blocked.hook.as_ref().or_else(|| failed_run(status).map(|run| &run.hook)) else { return };
@@ -244,6 +262,7 @@ impl Findings {
             let [kind, reason, message] = [&condition.kind, &condition.reason, &condition.message].map(String::as_str);
             let (command, purpose) = match (kind, Code::parse(reason)) {
                 _ if !reasons.insert(reason) => continue,
+                (_, Some(Code::DependencyNotGranted)) => continue,
                 ("HooksSkipped" | "RequestsAccepted", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());

@@ -59,6 +59,7 @@ export interface ApprovalSpec {
 /** `status.blockedBy` of the object. */
 export interface BlockedBy {
   binding?: string;
+  dependency?: string;
   hook?: string;
   module?: string;
   rollback?: string;

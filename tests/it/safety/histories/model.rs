@@ -34,13 +34,14 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 6] = [
+const REQUIRED_COVERAGE: [&str; 7] = [
     "PVC deleted with the Application",
     "PVC deleted after approval",
     "value rotated",
     "value restored",
     "step without authority",
     "plan with changes",
+    "wait for a dependency",
 ];
 
 fn number(variable: &str) -> Option<u64> {

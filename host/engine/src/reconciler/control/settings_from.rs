@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
+use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions};
 use barbless_domain::reason::Code;
@@ -94,7 +95,9 @@ impl SpecObserver {
         if desired.deleting && (!self.desired.deleting || self.undecided.is_some()) {
             self.undecided = Some(seen.clone());
         }
+        let dependencies = std::mem::take(&mut self.options.dependencies);
         self.options = seen.options();
+        self.options.dependencies = dependencies;
         if sources != self.sources
             && let Some(parts) = self.handle.parts.upgrade()
         {
@@ -106,6 +109,11 @@ impl SpecObserver {
         }
         (self.desired, self.sources) = (desired, sources);
         self.refresh().await;
+    }
+
+    /// Sets the state of `spec.dependsOn` for the next input. Returns whether it has changed.
+    pub fn set_dependencies(&mut self, dependencies: Vec<DependencyStatus>) -> bool {
+        std::mem::replace(&mut self.options.dependencies, dependencies) != self.options.dependencies
     }
 
     /// Waits until [`Self::refresh`] is due. Cancel safe.

@@ -103,6 +103,7 @@ fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::App
         shown.blocked_by = app.blocked_by().map(|it| BlockedBy {
             hook: it.hook,
             binding: it.binding,
+            dependency: it.dependency,
             module: it.module,
             rollback: it.rollback,
         });

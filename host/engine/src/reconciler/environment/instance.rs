@@ -14,6 +14,7 @@ use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::Package;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Time;
+use barbless_domain::rbac::Installer;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::AbsentModules;
 use barbless_domain::run;
@@ -93,6 +94,8 @@ pub struct Instance {
     pub approval_source: Option<ApprovalSource>,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
+    /// Whether the credentials are the operator's, and not a user's. Missing RBAC permissions have another remedy then.
+    pub is_operator: bool,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
     /// Whether this application is in the namespace of an operator that also manages other namespaces.
@@ -138,6 +141,7 @@ impl Instance {
             approval: DeletionApproval::default(),
             approval_source: None,
             auto_grant: None,
+            is_operator: false,
             operator_namespace: None,
             in_operator_namespace: false,
             module_repository: None,
@@ -160,6 +164,15 @@ impl Instance {
     /// The grant for a version that requests these permissions.
     pub(crate) fn grant_for(&self, requested: &[Permission]) -> Grant {
         Grant { operator_namespace: self.operator_namespace.clone(), ..self.grants.of_request(requested) }
+    }
+
+    /// Whose credentials apply its release.
+    pub(crate) fn installer(&self) -> Installer {
+        match &self.grants {
+            _ if !self.is_operator => Installer::User,
+            Grants::Configured(trust) if trust.service_account.is_some() => Installer::ServiceAccount,
+            _ => Installer::Operator,
+        }
     }
 
     /// A seed for the new random values of one render.

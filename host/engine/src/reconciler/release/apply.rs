@@ -7,11 +7,11 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::input::Intent;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
-use barbless_domain::release::{ReleaseAction, ReleaseIdentity, conflict, history};
+use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history};
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::progress::reporting_options;
+use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
 use crate::reconciler::{health, records};
 
@@ -21,6 +21,8 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let Some(planned) = release.cache().planned.clone() else {
         return Err(Code::InternalError.failure("nothing was rendered").into());
     };
+    // Before the gate, whose reads would fail on the first kind that is forbidden.
+    check_rbac(release, &planned.plan, token).await?;
     let (admitted, identity) = Box::pin(planned.admit(release, intent)).await?;
     let computed = release.packages.computed();
     let settings = release.packages.documents().settings;
@@ -52,6 +54,12 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     }
     release.packages.data().applied = computed;
     Ok(())
+}
+
+/// Fails with all missing RBAC permissions if the API server would refuse the plan.
+pub(super) async fn check_rbac(release: &Release, plan: &Plan, token: &CancellationToken) -> Result<(), Answer> {
+    let check = Box::pin(release.env.cluster.check_rbac(plan, release.env.instance.installer(), MANAGER));
+    Ok(token.run_until_cancelled(check).await.ok_or(Answer::Cancelled)??)
 }
 
 /// Applies a plan as a new revision.

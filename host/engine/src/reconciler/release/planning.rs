@@ -19,6 +19,7 @@ use barbless_domain::release::{
 use jiff::Timestamp;
 
 use super::manifests::ReleaseRenderer;
+use super::progress::MANAGER;
 use super::{Release, adoption, generated, lasting};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
@@ -193,10 +194,15 @@ pub(crate) async fn planned(
     };
     let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
     release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
-    if let Some(adoption) = adoption {
-        Box::pin(adoption::check(&release.env, intent, &adoption, &plan)).await?;
-    } else if take_over && deployed.is_none() {
-        Box::pin(adoption::check_unrecorded(cluster, intent, &plan)).await?;
+    let adoptable = match adoption {
+        Some(adoption) => Box::pin(adoption::check(&release.env, intent, &adoption, &plan)).await,
+        None if take_over && deployed.is_none() => Box::pin(adoption::check_unrecorded(cluster, intent, &plan)).await,
+        None => Ok(()),
+    };
+    if let Err(failure) = adoptable {
+        // Its reads and dry runs stop at the first kind that RBAC forbids.
+        Box::pin(cluster.check_rbac(&plan, release.env.instance.installer(), MANAGER)).await?;
+        return Err(failure);
     }
     let missing = match record {
         Some(record) if record.status == ReleaseStatus::Deployed => {

@@ -18,7 +18,7 @@ use barbless_domain::values::Patches;
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::apply::deploy;
+use super::apply::{check_rbac, deploy};
 use super::planning::Planned;
 use super::{Release, generated};
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -183,6 +183,7 @@ async fn apply_rollback(
     let plan = &proposal.plan;
     let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;
+    check_rbac(release, plan, token).await?;
     let revision = NewRevision {
         plan,
         action: history::Action::Rollback,

@@ -96,6 +96,10 @@ impl Snapshot {
         self.application["metadata"]["annotations"][key].as_str()
     }
 
+    pub(super) fn has_dependency(&self) -> bool {
+        self.application["spec"]["dependsOn"].is_array()
+    }
+
     pub(super) fn is_terminating(&self) -> bool {
         self.application["metadata"]["deletionTimestamp"].is_string()
     }

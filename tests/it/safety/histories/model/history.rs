@@ -21,6 +21,8 @@ use super::plan::Prediction;
 use super::steps::{self, Action, Disruption, Pruning};
 
 const STEPS: usize = 12;
+/// Every third history goes on for this many steps with a dependency that is not ready.
+const STEPS_WITH_DEPENDENCY: usize = 5;
 const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
 /// How long the cluster's controllers work on while the operator is stopped or hangs.
@@ -64,6 +66,14 @@ impl<'a> History<'a> {
         for _ in 0..STEPS {
             let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
             Box::pin(history.take(action, disruption)).await?;
+        }
+        if seed.is_multiple_of(3) && Action::DependsOn(true).is_possible(&history.now, &history.model) {
+            Box::pin(history.take(Action::DependsOn(true), Disruption::None)).await?;
+            for _ in 0..STEPS_WITH_DEPENDENCY {
+                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+                Box::pin(history.take(action, disruption)).await?;
+            }
+            Box::pin(history.take(Action::DependsOn(false), Disruption::None)).await?;
         }
         history.cluster.stop_operator().await;
         Ok(())
@@ -118,11 +128,12 @@ impl<'a> History<'a> {
         let update = update["message"].as_str().unwrap_or_default();
         self.log.lines.push(format!("     status: {} {revision:?} {update}", after.describe()));
 
+        self.check_dependency(&after).await?;
         let rolled_back = self.has_rolled_back(&after).await;
         self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
         let outcome = Outcome { before: &self.now, after: &after, writes: &writes, rolled_back };
         self.model.check(&outcome, &mut self.log.coverage)?;
-        if let Some(prediction) = prediction {
+        if let Some(prediction) = prediction.filter(|_| !after.has_dependency()) {
             prediction.check(&outcome, &mut self.log.coverage)?;
         }
         self.now = after;
@@ -147,6 +158,28 @@ impl<'a> History<'a> {
             self.cluster.stop_operator().await;
             self.cluster.start_operator().await;
             self.cluster.settle().await?;
+        }
+        Ok(())
+    }
+
+    /// With a missing dependency, a new revision is a rollback or repeats the one before. Nothing else waits for it.
+    async fn check_dependency(&mut self, after: &Snapshot) -> Result<(), Violation> {
+        let is_waiting = after.application["status"]["blockedBy"]["dependency"].is_string();
+        self.log.coverage.extend(is_waiting.then_some("wait for a dependency"));
+        if is_waiting && (after.is_terminating() || !after.has_dependency()) {
+            return Err(Violation::new("progress", "it still waits for a dependency"));
+        }
+        if !self.now.has_dependency() || !after.has_dependency() {
+            return Ok(());
+        }
+        let (id, known) = (ApplicationId::new("default", "app").unwrap(), self.now.revisions().into_keys().next_back());
+        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
+        let mut previous = None;
+        for record in &records {
+            let is_repeated = previous.replace(&record.digest) == Some(&record.digest);
+            if Some(record.revision) > known && record.rollback_of.is_none() && !is_repeated {
+                return Err(Violation::new("dependencies", format!("revision {} did not wait", record.revision)));
+            }
         }
         Ok(())
     }
@@ -249,6 +282,7 @@ impl<'a> History<'a> {
                 self.model.is_suspended = suspend;
                 self.configure();
             }
+            Action::DependsOn(on) => self.change(json!({"dependsOn": on.then(|| json!([{"name": "db"}]))})).await,
             Action::Prune(pruning) => self.prune(pruning).await,
             Action::Wait | Action::Restart => {}
         }

@@ -48,6 +48,8 @@ pub(super) enum Action {
     },
     /// Removes or adds the module that the package requires.
     Suspend(bool),
+    /// Adds or removes a dependency that does not exist. It is not drawn; see `History::play`.
+    DependsOn(bool),
     Prune(Pruning),
     /// Waits for the regular check for missing objects.
     Wait,
@@ -100,7 +102,7 @@ impl Action {
         kind == "Create" || selected_kinds().is_none_or(|kinds| kinds.split(',').any(|it| it == kind))
     }
 
-    fn is_possible(self, now: &Snapshot, model: &Model) -> bool {
+    pub(super) fn is_possible(self, now: &Snapshot, model: &Model) -> bool {
         let is_active = now.application.is_object() && !now.is_terminating();
         let can_tamper = |name: &str| now.objects.contains_key(name) && !model.belongs_to_helm;
         match self {
