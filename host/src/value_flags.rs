@@ -48,12 +48,12 @@ impl ValueFlags {
     pub(crate) fn package_settings(&self) -> Result<Map<String, Value>, Report> {
         let mut given = Map::new();
         for path in &self.values {
-            let bad = |code: Code, why: &str| Report::new(code.as_str(), why).at(path.display().to_string());
+            let bad = |code: &str, why: &str| Report::new(code, why).at(path.display().to_string());
             let document = barbless_yaml::from_str(&text_of(path)?, serde_saphyr::Options::default());
-            match document.map_err(|error| bad(Code::BadYaml, &error.to_string()).exit(Exit::Usage))? {
+            match document.map_err(|error| bad(Code::BadYaml.as_str(), &error.to_string()).exit(Exit::Usage))? {
                 Value::Object(more) => template::merge(&mut given, more),
                 Value::Null => {}
-                _ => return Err(bad(Code::BadSettings, "settings must be an object")),
+                _ => return Err(bad(Code::BadSettings.as_str(), "settings must be an object")),
             }
         }
         assign(self, &mut given)?;
