@@ -82,6 +82,31 @@ spec:
                 - Orphan
                 nullable: true
                 type: string
+              dependsOn:
+                description: Applications that must be ready before this one is installed or upgraded.
+                items:
+                  description: An Application that another one waits for.
+                  properties:
+                    name:
+                      description: Name of the Application.
+                      maxLength: 24
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    namespace:
+                      description: >-
+                        Its namespace. Defaults to that of this Application; another one needs
+                        `dependsOnNamespaces` in the grant.
+                      maxLength: 63
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 32
+                type: array
               driftDetection:
                 description: Detection of edited and deleted objects.
                 nullable: true
@@ -387,6 +412,12 @@ spec:
                 properties:
                   binding:
                     description: The binding of that hook that is not synchronised.
+                    nullable: true
+                    type: string
+                  dependency:
+                    description: >-
+                      The first Application of `spec.dependsOn` that an installation or upgrade waits
+                      for, as `NAMESPACE/NAME`.
                     nullable: true
                     type: string
                   hook:
@@ -1092,10 +1123,10 @@ spec:
             properties:
               charts:
                 description: >-
-                  Helm charts below `registry.repo`, as `helm push` stores them. If set, the
-                  registry is not scanned for packages.
+                  The Helm charts to offer. Required for a chart repository. If set for a
+                  registry, it is not scanned for packages.
                 items:
-                  description: A Helm chart in a registry.
+                  description: A Helm chart in a registry or a chart repository.
                   properties:
                     name:
                       description: Name of the chart.
@@ -1137,7 +1168,7 @@ spec:
                     nullable: true
                     type: string
                   repo:
-                    description: "Registry address and path: `HOST[:PORT]/PATH`."
+                    description: "`[oci://]HOST[:PORT]/PATH` of a registry, or the HTTP or HTTPS URL of a chart repository with an `index.yaml`."
                     type: string
                   scheme:
                     description: A URL scheme.
@@ -1177,7 +1208,9 @@ spec:
                 pattern: ^(\d+h)?(\d+m)?(\d+s)?$
                 type: string
               verify:
-                description: Requires a cosign signature for every bundle.
+                description: >-
+                  Requires a cosign signature for every bundle. A chart repository has none, so
+                  nothing is installed from it.
                 nullable: true
                 properties:
                   keyless:
@@ -1400,6 +1433,12 @@ spec:
                 properties:
                   binding:
                     description: The binding of that hook that is not synchronised.
+                    nullable: true
+                    type: string
+                  dependency:
+                    description: >-
+                      The first Application of `spec.dependsOn` that an installation or upgrade waits
+                      for, as `NAMESPACE/NAME`.
                     nullable: true
                     type: string
                   hook:
