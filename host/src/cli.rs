@@ -13,6 +13,7 @@ mod debug;
 mod eject;
 mod health;
 mod history;
+mod install;
 pub mod package;
 mod permissions;
 mod source;
@@ -20,11 +21,13 @@ mod source;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
+pub(crate) use debug::Get;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
 #[doc(hidden)]
 pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
+pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
 pub use permissions::Permissions;
 pub use source::{ChartSource, ValueFlags};
 
@@ -51,6 +54,15 @@ pub struct Cli {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Install a Helm chart or a package: through the operator if the cluster has one, otherwise from this process.
+    #[command(mut_arg("context", |context| context.alias("kube-context")))]
+    Install(Box<Install>),
+    /// Upgrade a release to another version or other values.
+    #[command(mut_arg("context", |context| context.alias("kube-context")))]
+    Upgrade(Box<Upgrade>),
+    /// Uninstall a release.
+    #[command(mut_arg("context", |context| context.alias("kube-context")))]
+    Uninstall(Box<Uninstall>),
     /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
     /// Run the operator, which reconciles the Applications of a cluster until it is interrupted.
@@ -65,6 +77,7 @@ pub enum Command {
     #[command(subcommand)]
     Package(package::Command),
     /// Render the templates of a package, a Helm chart, or an application of a cluster.
+    #[command(visible_alias = "template")]
     Render(Render),
     /// Show what installing or upgrading a package would do, without doing it; exit code 3 if it would do anything.
     Plan(Plan),

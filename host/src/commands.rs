@@ -17,6 +17,7 @@ mod devcluster;
 mod eject;
 mod health;
 mod inspect;
+mod install;
 mod lint;
 mod new;
 pub(crate) mod operator;
@@ -36,6 +37,9 @@ mod web;
 pub fn run(cli: Cli) -> Result<Exit, Report> {
     let _telemetry = telemetry::start(&cli)?;
     match cli.command {
+        Command::Install(args) => runtime()?.block_on(Box::pin(install::install(&args))),
+        Command::Upgrade(args) => runtime()?.block_on(Box::pin(install::upgrade(&args))),
+        Command::Uninstall(args) => runtime()?.block_on(Box::pin(install::uninstall::command(&args))),
         Command::Dev(args) if platform::is_platform(&args.package) => runtime()?.block_on(dev::platform::run(&args)),
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
         Command::Operator(args) => runtime()?.block_on(operator::command(&args)),

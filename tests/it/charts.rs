@@ -4,6 +4,7 @@ mod commands;
 mod operator;
 mod release;
 mod sources;
+pub(crate) mod standalone;
 
 use std::path::{Path, PathBuf};
 

@@ -28,7 +28,7 @@ use crate::watch::{WatchEvent, WatchSpec};
 
 pub(crate) const MANAGER: &str = "barbless";
 /// For what a user does through us, as another tool of theirs would.
-const USER_MANAGER: &str = "barbless-cli";
+pub(crate) const USER_MANAGER: &str = "barbless-cli";
 
 /// An Application that was seen.
 #[derive(Debug, Clone, PartialEq)]
@@ -416,6 +416,9 @@ impl Cluster {
         old: &str,
         new: Option<&str>,
     ) -> Result<bool, Error> {
+        if let Some(local) = &self.local_annotations {
+            return Ok(local.replace(name, old, new));
+        }
         let changed =
             self.change(id, |live| (annotation(live, name) == Some(old)).then(|| json!({"annotations": {name: new}})));
         Ok(changed.await? == Some(true))
@@ -520,6 +523,9 @@ impl Cluster {
         target: &ObjectRef,
         mut make: impl FnMut(&Value) -> Result<Option<Write>, Error> + Send,
     ) -> Result<Option<bool>, Error> {
+        if self.local_annotations.is_some() {
+            return Ok(None);
+        }
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: target };
         let mut pause = CONFLICT_PAUSE;

@@ -24,6 +24,18 @@ fn approval_of(object: &Value) -> Option<Approval> {
     Approval::deserialize(&object["spec"]).ok().filter(|_| object["metadata"]["deletionTimestamp"].is_null())
 }
 
+fn name_of(request: &ApprovalRequest<'_>) -> String {
+    format!("{}.{}.{:.10}", request.application.namespace(), request.package, request.id())
+}
+
+/// Internal. The ApplicationApproval of a request.
+#[doc(hidden)]
+#[must_use]
+pub fn approval_object(request: &ApprovalRequest<'_>) -> Value {
+    let (gvk, name) = (gvk(), name_of(request));
+    json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": name}, "spec": request.approval()})
+}
+
 impl Cluster {
     /// All approvals.
     ///
@@ -53,11 +65,8 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer, or another approval has that name.
     pub async fn approve(&self, request: &ApprovalRequest<'_>) -> Result<String, Error> {
-        let name = format!("{}.{}.{:.10}", request.application.namespace(), request.package, request.id());
-        let (target, spec) = (ObjectRef { gvk: gvk(), namespace: String::new(), name }, request.approval());
-        let object = json!({
-            "apiVersion": target.gvk.api_version(), "kind": target.gvk.kind, "metadata": {"name": target.name}, "spec": spec,
-        });
+        let (object, spec) = (approval_object(request), request.approval());
+        let target = ObjectRef { gvk: gvk(), namespace: String::new(), name: name_of(request) };
         let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
         if let Err(error) = self.create_in(&at, MANAGER, &object).await {
             // An earlier attempt may have succeeded.

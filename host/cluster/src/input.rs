@@ -178,7 +178,7 @@ impl Cluster {
         let written = metadata(&secret, "creationTimestamp").and_then(|it| it.parse::<Timestamp>().ok());
         let created = application.metadata.creation_timestamp.as_ref().map(|it| it.0);
         let release = UnclaimedRelease {
-            is_older: written.zip(created).is_some_and(|(written, created)| written < created),
+            is_older: last.is_standalone() || written.zip(created).is_some_and(|(written, created)| written < created),
             is_of_another_package: last.package.0 != application.spec.package_name,
             is_deletion_requested: application.spec.deletion_policy == Some(DeletionPolicy::Delete),
         };

@@ -39,7 +39,9 @@ mod request;
 mod retry;
 mod review;
 mod served;
+mod standalone;
 mod trust;
+mod user_objects;
 mod watch;
 mod webhooks;
 mod write_recovery;
@@ -48,6 +50,8 @@ mod write_recovery;
 mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
+#[doc(hidden)]
+pub use approval::approval_object;
 #[doc(inline)]
 pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 pub use capabilities::Capabilities;
@@ -87,6 +91,8 @@ pub struct Cluster {
     host: Option<Arc<Self>>,
     /// See [`Self::with_application_uid`].
     application_uid: Option<Arc<str>>,
+    /// See [`Self::with_local_application`].
+    local_annotations: Option<standalone::LocalAnnotations>,
     /// See [`Self::with_verified_hooks`].
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
     /// See [`Self::with_record_source`].
@@ -121,6 +127,7 @@ impl Cluster {
         Self {
             host: None,
             application_uid: None,
+            local_annotations: None,
             verified_hooks: None,
             record_source: None,
             record_key: record::CurrentKey::default(),

@@ -69,6 +69,14 @@ pub struct Trust {
 }
 
 impl Trust {
+    /// Internal. What a package gets without an operator: the permissions that the user has confirmed, under `enforce`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_confirmed(pod_security: PodSecurity) -> Self {
+        let policy = Policy { enforcement: Enforcement::Enforce, pod_security, ..Policy::default() };
+        Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, ..Self::default() }
+    }
+
     /// The grant for a package that asks for this. If it [needs approval](Self::needs_approval), check that first.
     #[must_use]
     pub fn grant(&self, requested: &[Permission]) -> Grant {

@@ -33,6 +33,8 @@ pub mod hook;
 pub mod identity;
 #[doc(hidden)]
 pub mod input;
+#[doc(hidden)]
+pub mod install;
 pub mod leftovers;
 pub mod limits;
 pub mod metrics;

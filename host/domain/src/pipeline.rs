@@ -421,7 +421,12 @@ impl App {
 
     fn catalogue_changed(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.recheck_approval(now, out);
-        if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Deploy { .. } | Task::Load { .. })) {
+        let may_succeed = self.lifecycle.head().is_some_and(|head| match head.task {
+            Task::Deploy { .. } | Task::Load { .. } => true,
+            Task::Run { .. } => self.facts.unapproved.is_some(),
+            _ => false,
+        });
+        if may_succeed {
             self.lifecycle.hurry();
         }
     }

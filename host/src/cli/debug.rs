@@ -12,7 +12,8 @@ use super::Listing;
 /// Commands that need a kubeconfig.
 #[derive(Debug, Subcommand)]
 pub enum DebugCommand {
-    /// List the Applications of a cluster.
+    /// List the Applications of a cluster, or its releases if it has no operator.
+    #[command(visible_alias = "list", alias = "ls")]
     Get(Get),
     /// Show the state, conditions and recent runs of an application.
     Status(One),

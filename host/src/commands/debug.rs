@@ -27,6 +27,7 @@ use text::Style;
 pub(crate) mod approve;
 mod client;
 mod dev_client;
+mod releases;
 pub(crate) mod requests;
 mod rollback;
 mod session;
@@ -40,7 +41,10 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
     match command {
         DebugCommand::Get(args) => {
             let options = Options { label_selector: args.selector.clone(), ..plain };
-            many(&args.many, View::Applications, options, text::applications).await
+            match many(&args.many, View::Applications, options, text::applications).await {
+                Err(report) if report.code == Code::KindNotServed => Box::pin(releases::list(args, report)).await,
+                listed => listed,
+            }
         }
         DebugCommand::Status(args) => one(args, View::Status, plain, text::status).await,
         DebugCommand::Why(args) => one(args, View::Why, plain, text::why).await,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::input::ApplicationInput;
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
@@ -42,7 +43,7 @@ mod against;
 mod document;
 mod module;
 mod steps;
-mod text;
+pub(crate) mod text;
 
 pub use document::{Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Summary};
 pub use steps::StepPart;
@@ -172,11 +173,7 @@ async fn foresee_with(
     sources: &[SettingsSource],
 ) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
-    let (_platform, facts) = watch::channel(local.platform);
-    let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
-    let mut told = services.notices.subscribe();
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
-    let redactor = Arc::clone(&instance.redactor);
     let settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, sources, &wish.settings)).await?;
     let mut input = Box::pin(cluster.live_input(&wish.id)).await?;
     input.desired = Desired {
@@ -192,6 +189,21 @@ async fn foresee_with(
     let cluster = cluster.with_record_source(input.options.take_over_from.as_deref());
     instance.auto_grant = auto_grant;
     instance.approval = reconciler::DeletionApproval::Warn;
+    Ok(Box::pin(predict(&cluster, sandbox, wish, (instance, input), local)).await?.0)
+}
+
+/// Makes a dry run on a cluster that cannot be written to, and describes it.
+pub(crate) async fn predict(
+    cluster: &Cluster,
+    sandbox: Sandbox,
+    wish: &PlanRequest,
+    (mut instance, input): (Instance, ApplicationInput),
+    local: LocalPlatform,
+) -> Result<(Document, DryRun), Report> {
+    let (_platform, facts) = watch::channel(local.platform);
+    let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
+    let mut told = services.notices.subscribe();
+    let redactor = Arc::clone(&instance.redactor);
     instance.skip_helm_hooks = wish.skip_helm_hooks;
     // The same plan for the same input; the release itself will have a seed that nobody knows.
     instance.known_seed = Some(Seed::of(&instance.id));
@@ -218,7 +230,8 @@ async fn foresee_with(
             Err(_) => break,
         }
     }
-    Ok(Writer::new(wish, &rehearsal, &foreseen, &redactor.secrets()).document(wish, &rehearsal, &foreseen, &warnings))
+    let writer = Writer::new(wish, &rehearsal, &foreseen, &redactor.secrets());
+    Ok((writer.document(wish, &rehearsal, &foreseen, &warnings), rehearsal))
 }
 
 /// Writes the document: everything goes through the masks first.
@@ -271,7 +284,9 @@ impl Writer {
         });
         let reason = match needed {
             Some(reason) => Some(reason.to_string()).filter(|_| applies),
-            // The host knows of one more reason than manifests and objects.
+            None if last.is_some_and(|it| it.maintenance == wish.maintenance) => {
+                applies.then(|| "the version and values are recorded".to_owned())
+            }
             None => applies.then(|| "the maintenance mode changes".to_owned()),
         };
         let from = last.map(|last| last.revision);

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{PERMISSIONS, PRIVILEGED, chart, pack};
 use crate::cli::{barbless, text};
 use crate::operator::Stage;
+use crate::safety::permission_approval::approve;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn folders_archives_and_bundles_have_helms_values_and_files() {
@@ -60,4 +61,47 @@ async fn another_namespace_needs_an_explicit_grant_and_a_namesakes_objects_are_l
     assert!(stage.cluster.get(&target).await.unwrap().is_some());
     stage.delete("web").await;
     assert_eq!(stage.cluster.get(&target).await.unwrap(), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bare_chart_requests_what_its_render_needs_and_reads_nothing_before_that() {
+    let stage = Stage::new().await;
+    stage.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true}]));
+    let reads = r#"{{ if (lookup "v1" "Secret" .Release.Namespace "login").data }}{{ fail "it was read" }}{{ end }}"#;
+    let role =
+        "{{ if .Values.role }}{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: r}}{{ end }}";
+    chart(&stage.path("packages"), "web", &[("templates/reads.yaml", reads), ("templates/role.yaml", role)]);
+    let login = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}, "stringData": {"a": "b"}});
+    stage.send("POST", "api/v1", "secrets", &login).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    let awaits = async |kinds: Value| {
+        let requested = |it: &Value| {
+            let lines = it["status"]["pendingApproval"]["permissions"].as_array().into_iter().flatten();
+            lines.map(|line| line["kinds"][0].clone()).collect::<Value>()
+        };
+        stage.until("web", "awaiting approval", |it| requested(it) == kinds).await
+    };
+    stage.install("web", "web", json!({})).await;
+    let web = awaits(json!(["Secret"])).await;
+    let read = |it: &barbless_devcluster::Request| it.path.ends_with("/secrets/login");
+    assert!(!stage.api.journal().iter().any(read));
+    stage.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    approve(&stage, &web).await;
+    stage.ready("web").await;
+
+    // New settings can need more, and taking them back withdraws the request.
+    stage.change("web", json!({"settings": {"role": true}})).await;
+    awaits(json!(["Secret", "Role"])).await;
+    stage.change("web", json!({"settings": {"role": false}})).await;
+    assert_eq!(stage.ready("web").await["status"]["pendingApproval"], Value::Null);
+    stage.change("web", json!({"settings": {"role": true}})).await;
+    awaits(json!(["Secret", "Role"])).await;
+    operator.stop().await;
+    let _operator = stage.operator(&[]).await;
+    let web = awaits(json!(["Secret", "Role"])).await;
+    let role = async || stage.object("rbac.authorization.k8s.io/v1", "Role", "r").await;
+    assert_eq!(role().await, Value::Null);
+    approve(&stage, &web).await;
+    stage.ready("web").await;
+    assert_eq!(role().await["metadata"]["name"], "r");
 }

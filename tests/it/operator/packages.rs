@@ -1,5 +1,6 @@
 //! From `barbless package push` to an installed application, with a real registry.
 
+mod install;
 mod modules;
 mod registry;
 mod signatures;

@@ -41,10 +41,25 @@ impl Record {
     /// The identity as of this revision. The current one is [`Self::identity_of`] the history.
     #[must_use]
     pub fn identity(&self) -> Option<ReleaseIdentity> {
-        let mut identity: ReleaseIdentity =
-            chart_files::read(&self.document, FILE).filter(|_| !self.has_templates())?;
+        let mut identity = self.stored_identity().filter(|it| self.is_authentic() || !it.is_standalone)?;
         identity.chart_values = self.chart_values();
         Some(identity)
+    }
+
+    fn stored_identity(&self) -> Option<ReleaseIdentity> {
+        chart_files::read(&self.document, FILE).filter(|_| !self.has_templates())
+    }
+
+    /// What the command line stored in this revision, if an operator reads it. Anybody may have written that.
+    pub(super) fn unsigned_identity(&self) -> Option<ReleaseIdentity> {
+        if self.is_authentic() { None } else { self.stored_identity().filter(|it| it.is_standalone) }
+    }
+
+    /// Internal. Whether the command line applied this revision, without an operator.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_standalone(&self) -> bool {
+        self.stored_identity().is_some_and(|it| it.is_standalone)
     }
 
     /// The records that we wrote or Helm copied, with the most recent state first.
@@ -60,7 +75,8 @@ impl Record {
     /// The most recent values of hooks in a history.
     #[must_use]
     pub fn patches_of(history: &[Self]) -> Patches {
-        Self::by_recency(history).next().map(|record| record.patches.clone()).unwrap_or_default()
+        let standalone = || Self::awaiting_adoption(history).filter(|it| it.is_standalone());
+        Self::by_recency(history).next().or_else(standalone).map(|record| record.patches.clone()).unwrap_or_default()
     }
 
     /// The objects and Helm hooks of the deployed revision, and those that only later attempts have.
@@ -86,7 +102,8 @@ impl Record {
     /// Whether Helm rendered this revision, and did not just copy or rewrite one of ours.
     pub(super) fn is_rendered_by_helm(&self) -> bool {
         let is_labelled = || self.objects.iter().any(|it| label(&it.object, INSTANCE_LABEL).is_some());
-        self.written_by_helm && self.identity().is_none() && (self.has_templates() || !is_labelled())
+        let is_foreign = || self.has_templates() || self.is_standalone() || !is_labelled();
+        self.written_by_helm && self.identity().is_none() && is_foreign()
     }
 
     /// Helm's current revision, if the adoption of this history has not succeeded yet.
@@ -109,8 +126,12 @@ impl Record {
         let mut identity = match Self::awaiting_adoption(history) {
             Some(helm) => {
                 let mut adopted = ReleaseIdentity::adopted(application, &helm.settings);
+                // A failed revision may have written new generated values.
+                if let Some(standalone) = history.iter().rev().find_map(Self::unsigned_identity) {
+                    adopted = adopted.continuing(standalone);
+                }
                 let attempt = history.last().and_then(Self::identity);
-                adopted.generated_values = attempt.and_then(|it| it.generated_values);
+                adopted.generated_values = attempt.and_then(|it| it.generated_values).or(adopted.generated_values);
                 adopted
             }
             None => stored().unwrap_or_else(|| ReleaseIdentity::legacy(application)),

@@ -136,6 +136,10 @@ impl Record {
         let signature: String = chart_files::read(&self.document, FILE).unwrap_or_default();
         let is_valid = key.verifies(&self.application, &content(&self.document), &signature);
         self.signature = if is_valid { Signature::Valid(key.clone()) } else { Signature::Invalid };
+        if self.unsigned_identity().is_some() {
+            // To an operator, it is a record of Helm's: adopting it makes a signed revision.
+            (self.written_by_helm, self.digest) = (true, String::new());
+        }
     }
 
     pub(super) fn sign(&mut self) {

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 
 use super::{Record, RecordKey, chart_files, store};
 use crate::Cluster;
-use crate::application::reference;
 use crate::error::Error;
 use crate::request::{Target, annotation, metadata};
 
@@ -116,7 +115,7 @@ impl Cluster {
         let mut owners = Vec::new();
         if !application.is_module() {
             let live =
-                self.get(&reference(application)).await?.filter(|it| metadata(it, "deletionTimestamp").is_none());
+                self.application_object(application).await?.filter(|it| metadata(it, "deletionTimestamp").is_none());
             owners.extend(live.iter().map(|it| owner_reference(it, &it["apiVersion"], &it["kind"])));
             match self.claims_in(application.namespace()).await? {
                 Some(claims) => {
@@ -199,7 +198,7 @@ impl Cluster {
         let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
         let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
         let is_left_behind =
-            owners.is_empty() || !self.get(&reference(application)).await?.as_ref().is_some_and(is_owner);
+            owners.is_empty() || !self.application_object(application).await?.as_ref().is_some_and(is_owner);
         if is_left_behind && !owners.is_empty() {
             let has_claim = owners.iter().any(|it| it["kind"] == CLAIM)
                 && self.claims_in(application.namespace()).await?.is_none_or(|claims| claims.iter().any(is_owner));

@@ -102,7 +102,10 @@ impl Cluster {
         &self,
         application: &ApplicationId,
     ) -> Result<BTreeMap<String, String>, Error> {
-        let object = match self.get(&crate::application::reference(application)).await {
+        if let Some(local) = &self.local_annotations {
+            return Ok(local.lock().clone());
+        }
+        let object = match self.application_object(application).await {
             Err(Error::KindNotServed { .. }) => Value::Null,
             found => found?.unwrap_or_default(),
         };

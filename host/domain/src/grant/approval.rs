@@ -10,6 +10,7 @@ use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::reason::Code;
 
+mod derived;
 #[cfg(test)]
 mod tests;
 

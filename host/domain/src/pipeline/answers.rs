@@ -287,6 +287,7 @@ impl App {
             {
                 self.release = false;
             }
+            Task::Run { at: RunAt::Render, .. } if ended_well => self.facts.unapproved = None,
             Task::Deploy { .. } if ended_well => self.facts.filesystem = Condition::True,
             Task::Load { version } if ended_well => {
                 self.facts.loaded = Condition::True;

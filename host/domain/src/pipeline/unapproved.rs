@@ -4,7 +4,7 @@
 //! nothing: the settings of the object are meant for the new version.
 
 use super::App;
-use super::task::{EnableAt, SwitchAt, Task};
+use super::task::{EnableAt, RunAt, SwitchAt, Task};
 use crate::catalogue::signature::is_unverified;
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
@@ -29,6 +29,15 @@ impl App {
             self.lifecycle.remove(|_| true);
             self.push_update(now);
             return true;
+        }
+        // The request of a bare chart follows from its render.
+        if matches!(task, Task::Run { at: RunAt::Render, .. }) {
+            self.facts.unapproved = (failure.reason == AWAITING_APPROVAL).then(|| failure.clone());
+            if self.facts.unapproved.is_some() {
+                self.become_task(Task::Run { at: RunAt::Before(0), applies: 0, changed: false });
+                self.lifecycle.fail(failure.clone(), now);
+            }
+            return self.facts.unapproved.is_some();
         }
         let (Task::Deploy { version } | Task::Load { version }) = task else { return false };
         self.facts.unapproved = (failure.reason == AWAITING_APPROVAL && !self.removing).then(|| failure.clone());

@@ -70,6 +70,8 @@ reasons! {
             .fix("Use another address; port 0 picks a free port."),
         ManifestUnwritable(Failed, "`barbless permissions --write` cannot update the manifest.")
             .fix("Paste the printed block into the manifest."),
+        NeedsOperator(Failed, "The package has hooks on schedules or events, and no operator would run them.")
+            .fix("Install the operator, or pass `--skip-background-hooks`."),
         NoPackage(NotFound, "The path does not exist, or is neither a package nor a chart.")
             .fix("Give the folder that holds `package.yaml` or `Chart.yaml`.").except("2 if the folder is a platform"),
         NoRandomness(Failed, "The operating system's random number generator failed."),
@@ -78,6 +80,8 @@ reasons! {
         NotUtf8(Failed, "A text file is not valid Unicode.").fix("Save it as UTF-8.")
             .except("2 for most files given as an argument, and for test files"),
         OutputClosed(Failed, "Writing to standard output failed."),
+        PackageNeeded(Usage, "Uninstalling the release runs hooks that its record does not contain.")
+            .fix("Pass `--package`, or skip them with `--no-hooks`."),
         PackageUnknown(Failed, "An Application names a package other than the one that `barbless dev` runs.")
             .fix("Run `barbless dev` on the folder of that package."),
         TemplateNotFound(NotFound, "`--show-only` names a template that rendered nothing or does not exist.")
@@ -129,8 +133,8 @@ reasons! {
         BadQuery(Usage, "The query string of a request to the operator is invalid."),
         BadToken(Denied, "A request to the web UI does not have the token of this start.")
             .fix("Open the URL that `barbless ui` or `barbless dev` printed."),
-        ConfirmationRequired(Usage, "`barbless approve` has shown the request, and nobody has confirmed it.")
-            .fix("Run it on a terminal, or pass `--id` or `--yes`."),
+        ConfirmationRequired(Usage, "The command has shown what it would do, and nobody has confirmed it.")
+            .fix("Run it on a terminal, or pass `--yes`."),
         ForeignOrigin(Denied, "A request to the web UI names another host, or comes from another site.")
             .fix("Open the URL that `barbless ui` or `barbless dev` printed."),
         Forbidden(Failed, "RBAC does not allow the request, or a module's validating webhook rejected it.")
@@ -546,6 +550,8 @@ reasons! {
         ReleaseNameOccupied(Failed,
             "An object has the name of a release record but is not one of this application.")
             .fix("Delete the object, or restore its labels."),
+        ReleaseNotAdopted(Failed, "A release with this name was installed without an operator.")
+            .fix("Annotate the Application with `packages.deckhouse.io/take-over: \"true\"`, or use another name."),
         ReleaseOfApplication(Failed, "Another Application of the namespace has a release with this name.")
             .fix("Create the Application with another `spec.release.name`."),
         ReleaseOfHelm(Failed, "A Helm release with this name exists.")

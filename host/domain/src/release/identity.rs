@@ -78,6 +78,14 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(skip)]
     pub chart_values: Map<String, Value>,
+    /// Internal. Whether the command line applied this revision, without an operator.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_standalone: bool,
+    /// Internal. For such a revision: whether its package has delete hooks or `orphanResources`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uninstall_needs_package: bool,
 }
 
 impl ReleaseIdentity {
@@ -103,6 +111,8 @@ impl ReleaseIdentity {
             has_helm_marks: false,
             package_hooks: None,
             chart_values: Map::new(),
+            is_standalone: false,
+            uninstall_needs_package: false,
         }
     }
 
@@ -122,6 +132,17 @@ impl ReleaseIdentity {
         // addon-operator passes a module's computed values to Helm. They are not the user's choices.
         let helm_values = values.as_object().filter(|_| !application.is_module()).cloned().unwrap_or_default();
         Self { helm_values, ..Self::new(application.release_name().to_owned()) }
+    }
+}
+
+impl ReleaseIdentity {
+    /// Internal. Adds what an operator keeps of a release that the command line installed. The record is not signed, so
+    /// nothing that grants anything is among it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn continuing(self, standalone: Self) -> Self {
+        let Self { name, ecdsa_certificates, generated_values, secret_settings, .. } = standalone;
+        Self { name, ecdsa_certificates, generated_values, secret_settings, ..self }
     }
 }
 

@@ -22,6 +22,7 @@ use super::release::Release;
 use super::webhooks::Webhooks;
 use crate::state::Changes;
 
+mod derived_request;
 pub(crate) mod dry_run;
 mod effects;
 pub(crate) mod handle;

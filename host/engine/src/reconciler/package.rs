@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Grant;
+use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::input::Intent;
 use barbless_domain::package::chart::CHART;
@@ -132,8 +132,11 @@ impl PackageData {
 }
 
 /// A package whose components are compiled, linked and described.
+#[derive(Clone)]
 pub(crate) struct LoadedPackage {
     pub(crate) package: Arc<Package>,
+    /// The permissions that it requests.
+    pub(crate) requested: Vec<Permission>,
     pub(crate) grant: Grant,
     /// By name.
     pub(crate) hooks: Vec<Hook>,
@@ -158,7 +161,7 @@ impl LoadedPackage {
         PlanOrigin {
             package: manifest.name.clone(),
             version: manifest.version.to_string(),
-            requested: manifest.permissions.clone(),
+            requested: self.requested.clone(),
             grant: self.grant.clone(),
             is_loaded: true,
         }

@@ -7,6 +7,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, adoption};
+use barbless_domain::request::TAKE_OVER;
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
 
@@ -33,6 +34,12 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 /// generated values.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
     let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+    let may_adopt = intent.desired.take_over || intent.desired.deleting;
+    if !may_adopt && Record::awaiting_adoption(&history).is_some_and(Record::is_standalone) {
+        return Err(Code::ReleaseNotAdopted
+            .failure("a release of this name was installed without an operator")
+            .hint(format!("to adopt it, set the annotation {TAKE_OVER} to \"true\"")));
+    }
     match history.iter().rfind(|it| it.is_forged()) {
         Some(forged) if !intent.is_deletion_begun => Err(not_authentic(env, &format!("v{}", forged.revision))),
         _ => Ok(history),

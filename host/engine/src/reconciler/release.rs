@@ -26,6 +26,7 @@ pub(crate) mod planning;
 mod progress;
 pub(crate) mod removal;
 pub(crate) mod rollback;
+mod standalone;
 pub(crate) mod terminating;
 
 /// The release of one application.

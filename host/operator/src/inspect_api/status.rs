@@ -86,15 +86,15 @@ impl Reader<'_> {
                 let operator = convert(&self.operator(scope.namespace()).await);
                 Ok(Some(Redacted::new(&Status { operator, ..status(&application) }, &secrets(&application, &[]))))
             }
-            View::Tree | View::Why => {
+            View::Why => {
                 let application = application(self.cluster, scope).await?;
-                let mut tree = Box::pin(tree::read(self.cluster, &identity(scope, &application)?)).await;
-                tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
+                let id = identity(scope, &application)?;
+                Ok(Some(Box::pin(self.why(&id, &application, options.show_secrets)).await))
+            }
+            View::Tree => {
+                let application = application(self.cluster, scope).await?;
+                let tree = Box::pin(self.tree(&identity(scope, &application)?, &application)).await;
                 let secrets = secrets(&application, &tree.rendered);
-                if *view == View::Why {
-                    let status = Box::new(status(&application));
-                    return Ok(Some(Redacted::new(&Box::pin(why::explain(self, &status, &tree)).await, &secrets)));
-                }
                 let objects = tree.roots.iter().map(tree::Node::document).collect();
                 Ok(Some(Redacted::new(&Tree { application: row(&application), objects, notes: tree.notes }, &secrets)))
             }
@@ -104,6 +104,19 @@ impl Reader<'_> {
             }
             _ => Ok(None),
         }
+    }
+
+    async fn tree(&self, id: &ApplicationId, application: &Value) -> tree::Tree {
+        let mut tree = Box::pin(tree::read(self.cluster, id)).await;
+        tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
+        tree
+    }
+
+    /// The view `why` of an Application or Module, which need not be in the cluster.
+    pub async fn why(&self, id: &ApplicationId, application: &Value, show_secrets: bool) -> Redacted {
+        let (tree, status) = (Box::pin(self.tree(id, application)).await, Box::new(status(application)));
+        let secrets = if show_secrets { Secrets::shown() } else { Secrets::of(&tree.rendered, [application]) };
+        Redacted::new(&Box::pin(why::explain(self, &status, &tree)).await, &secrets)
     }
 
     /// The replica that reconciles a namespace, or else the leader.

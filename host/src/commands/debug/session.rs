@@ -6,21 +6,21 @@ use std::sync::Arc;
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::documents::{self, List, OperatorStatus, Redacted, SessionInfo};
+use barbless_engine::documents::{self, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::Report;
 use barbless_engine::run_store::Recording;
 use barbless_engine::setup;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, bad_name};
 use barbless_operator::inspect_api::replica::Replica;
-use barbless_operator::inspect_api::status::Reader;
+use barbless_operator::inspect_api::status::{Operator, Reader};
 use barbless_operator::inspect_api::{leader, why};
 use clap::{Args as _, FromArgMatches as _};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::client;
 use super::dev_client::DevClient;
+use super::{client, text};
 use crate::cli::Connection;
 
 pub(crate) struct Session {
@@ -115,6 +115,24 @@ impl Session {
     /// Whether there is a leader.
     pub(crate) async fn operator(&self) -> OperatorStatus {
         documents::convert(&self.reader("").operator(None).await)
+    }
+
+    /// Why the operator of a namespace does not run, if that is known.
+    pub(crate) async fn operator_of(&self, namespace: &str) -> Operator {
+        self.reader("").operator(Some(namespace)).await
+    }
+
+    /// What `why` prints. An Application that is not in the cluster gets no suggestions, most of which need one.
+    pub(crate) async fn why(&self, id: &ApplicationId, application: &Value, is_local: bool) -> Result<String, Report> {
+        let flags = self.flags();
+        let mut reader = self.reader(&flags);
+        reader.is_dev |= is_local;
+        let document = self.within(async { Ok(reader.why(id, application, false).await) }).await?;
+        let mut diagnosis: Diagnosis = documents::parse(&document.into_json())?;
+        if is_local {
+            diagnosis.next.clear();
+        }
+        Ok(text::why(&diagnosis, text::Style { wide: false, headers: true }))
     }
 
     /// Within `--request-timeout`.

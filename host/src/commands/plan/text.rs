@@ -19,7 +19,7 @@ const CONDITIONS_MAX: usize = 5;
 
 /// The plan as text, with colours if the reader is a terminal.
 #[must_use]
-pub(super) fn print(document: &Document, colour: bool) -> String {
+pub(crate) fn print(document: &Document, colour: bool) -> String {
     let mut page = Page { text: String::new(), colour };
     page.head(document);
     page.settings(document);

@@ -6,9 +6,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::grant::{Permission, needs};
+use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::ApplicationInput;
 use barbless_domain::pipeline::{App, Order, Turn};
@@ -52,6 +54,12 @@ pub struct DryRun {
     pub values: Arc<Value>,
     /// The effective settings.
     pub settings: Arc<Value>,
+    /// The permissions that were granted on demand.
+    pub granted: Vec<Permission>,
+    /// The hooks of the package.
+    pub hooks: Vec<HookDeclaration>,
+    /// The loss of data that the apply would wait for.
+    pub pending_deletion: Option<PendingDeletion>,
 }
 
 /// What a dry run is for.
@@ -130,6 +138,15 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         let rules = planned.conflict_rules(&intent);
         failure = failure.or_else(|| refusal.as_ref().and_then(Answer::failure).or(rules.as_ref().err()).cloned());
         result.rules = rules.unwrap_or_default();
+        if let Some(Answer::NeedsApproval(pending)) = refusal
+            && let PendingSubject::Deletion(deletion) = pending.subject
+        {
+            result.pending_deletion = Some(deletion);
+        }
+    }
+    result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
+    if let Some(auto_grant) = &parts.env.instance.auto_grant {
+        result.granted = needs::consolidate(&auto_grant.findings().granted);
     }
     let Computed { values, settings, .. } = parts.packages.documents();
     DryRun { failure, values, settings, ..result }

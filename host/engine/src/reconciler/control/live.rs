@@ -20,7 +20,7 @@ use tracing::Instrument as _;
 use super::effects::{act, words};
 use super::spans::Spans;
 use super::status::{package_conditions, write_statuses};
-use super::{Parts, Performer, run_loop};
+use super::{Parts, Performer, derived_request, run_loop};
 use crate::progress::Notice;
 use crate::reconciler::environment::clock::{LoopClock, elapsed_ms};
 use crate::reconciler::environment::stop::Stop;
@@ -156,6 +156,11 @@ impl Performer for LivePerformer {
             () = self.drain.cancelled(), if !state.read(App::would_repeat_hooks) => return None,
             () = tokio::time::sleep(pause) => Event::Tick,
         };
+        if self.parts.env.instance.is_standalone
+            && matches!(event, Event::ScheduleDue { .. } | Event::ObjectsChanged { .. })
+        {
+            event = Event::Tick;
+        }
         if let Event::Observed(desired) = event {
             let input = self.stop.run_until_cancelled(Box::pin(complete_input(&self.parts.env, desired))).await?;
             event = Event::Input(Box::new(input));
@@ -232,8 +237,14 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     let token = stop.token.clone();
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let is_probe = is_readiness_probe(&parts.packages, &effect);
+    let is_gated = matches!(effect, Effect::Load { .. } | Effect::Render { .. });
     let begun = Instant::now();
-    let work = tokio::spawn(act(Arc::clone(&parts), intent.clone(), effect, stop).in_current_span());
+    let (acting, wanted) = (Arc::clone(&parts), intent.clone());
+    let work = async move {
+        let answer = act(Arc::clone(&acting), wanted.clone(), effect, stop).await;
+        if is_gated { derived_request::complete(&acting, &wanted, answer).await } else { answer }
+    };
+    let work = tokio::spawn(work.in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %parts.env.id, %error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Code::InternalError.failure(format!("{what}: the host failed ({error})")))

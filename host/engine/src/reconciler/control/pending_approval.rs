@@ -5,31 +5,64 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Role, harmless};
 use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, ApprovalRequest};
-use barbless_domain::input::ApplicationInput;
+use barbless_domain::input::{ApplicationInput, ApplicationOptions, Intent};
 use barbless_domain::reason::Code;
 use serde_json::Value;
-use tokio::sync::watch;
 
+use super::Parts;
 use super::dry_run::dry_run;
 use super::handle::Handle;
 use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation};
-use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::records;
 
+/// The inputs of a dry run in which a request counts as approved. It writes nothing and sends no HTTP request.
+pub(super) struct Trial {
+    pub(super) services: Arc<Services>,
+    pub(super) instance: Instance,
+    pub(super) input: ApplicationInput,
+}
+
+impl Trial {
+    /// `None` if the application has no configured grant.
+    pub(super) fn new(parts: &Parts, intent: &Intent, request: &ApprovalRequest<'_>) -> Option<Self> {
+        let Environment { id, cluster, services, instance: live, .. } = &*parts.env;
+        let Grants::Configured(trust) = &live.grants else { return None };
+        let grants = Grants::Configured(trust.clone().without_http());
+        let mut instance = Instance::new(id.clone(), Arc::clone(&live.bundles), grants);
+        instance.approval_source = Some(ApprovalSource::only(request));
+        instance.redactor = Arc::clone(&live.redactor);
+        let cluster = Cluster::new(harmless(cluster.client().clone()));
+        let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
+        let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
+        let desired = Desired { rollback_to: None, recorded: Recorded::default(), ..Desired::clone(&intent.desired) };
+        let input = ApplicationInput { desired, options: ApplicationOptions::clone(&intent.options) };
+        Some(Self { services, instance, input })
+    }
+}
+
 impl Handle {
-    /// Whether the active package has lost its approval.
+    /// Whether the active package has lost its approval. A bare chart with hooks also has to start again under a wider one.
     #[must_use]
     pub fn is_approval_revoked(&self) -> bool {
         let revoked = || {
             let parts = self.parts.upgrade()?;
-            let current = parts.packages.current().ok()?;
-            let (request, source) = parts.env.instance.approval_request(&current.package)?;
+            let (current, source) = (parts.packages.current().ok()?, parts.env.instance.approval_source.as_ref()?);
             let approvals = source.approvals.borrow().clone()?.ok()?;
-            request.changes(&approvals)
+            let request = ApprovalRequest {
+                application: &parts.env.id,
+                repository: &source.repository,
+                package: &current.package.manifest.name,
+                permissions: &current.requested,
+            };
+            let is_linked = current.package.source.is_bare_chart() && !current.package.components.is_empty();
+            Some(
+                request.changes(&approvals).is_some() || (is_linked && request.widest(&approvals) != current.requested),
+            )
         };
-        revoked().is_some()
+        revoked() == Some(true)
     }
 
     /// What the pending version would change if it were approved. Its hooks and templates run with the requested
@@ -37,11 +70,9 @@ impl Handle {
     pub async fn plan_pending_approval(&self) -> Result<ApprovalPlan, Failure> {
         let nothing = || Code::NothingToApprove.failure("nothing is waiting for approval");
         let (parts, app) = (self.parts.upgrade().ok_or_else(nothing)?, self.state());
-        let Instance { id, bundles, grants, approval_source, .. } = &parts.env.instance;
+        let Instance { id, bundles, approval_source, .. } = &parts.env.instance;
         let pending = app.pending_permissions().cloned();
-        let (Some(pending), Some(desired), Some(source), Grants::Configured(trust)) =
-            (pending, app.desired(), approval_source, grants)
-        else {
+        let (Some(pending), Some(desired), Some(source)) = (pending, app.desired(), approval_source) else {
             return Err(nothing());
         };
         if desired.deleting {
@@ -62,24 +93,9 @@ impl Handle {
             package: &package.0.package.manifest.name,
             permissions: &pending.permissions,
         };
-        let mut instance =
-            Instance::new(id.clone(), Arc::clone(bundles), Grants::Configured(trust.clone().without_http()));
-        let (_, approvals) = watch::channel(Some(Ok([request.approval()].into())));
-        instance.approval_source = Some(ApprovalSource { approvals, ..source.clone() });
-        instance.redactor = Arc::clone(&parts.env.instance.redactor);
-        let cluster = Cluster::new(harmless(parts.env.cluster.client().clone()));
-        let temporary = Services::temporary(
-            cluster.clone(),
-            parts.env.services.sandbox.clone(),
-            "plan",
-            parts.env.services.platform.clone(),
-        );
-        let services =
-            Arc::new(Services { library: parts.env.services.library.clone(), ..Services::clone(&temporary) });
-        let desired = Desired { rollback_to: None, recorded: Recorded::default(), ..desired.clone() };
+        let Trial { services, instance, input } = Trial::new(&parts, &app.intent(), &request).ok_or_else(nothing)?;
+        let cluster = services.cluster.with_record_source(records::source(&parts.env, &app.intent()));
         let take_over = desired.take_over;
-        let cluster = cluster.with_record_source(records::source(&parts.env, &app.intent()));
-        let input = ApplicationInput { desired, options: Arc::unwrap_or_clone(app.intent().options) };
         let mut run = Box::pin(dry_run(services, instance, input)).await;
         let foreseen = match &run.planned {
             Some(planned) => {

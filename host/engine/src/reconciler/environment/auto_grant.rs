@@ -1,4 +1,4 @@
-//! Grants permissions on demand, for local commands.
+//! Grants permissions on demand, to find out what a package needs.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard};
@@ -16,11 +16,15 @@ pub enum Purpose {
     SurveyInstall,
     /// `barbless permissions` renders an upgrade.
     SurveyUpgrade,
+    /// `barbless install` shows a bare chart's request to the user, whose credentials it has.
+    Preview,
+    /// The operator derives the request of a bare chart. A `lookup` that is not approved finds nothing.
+    Request,
 }
 
 impl Purpose {
     pub(crate) fn is_survey(self) -> bool {
-        self != Self::BareChart
+        matches!(self, Self::SurveyInstall | Self::SurveyUpgrade)
     }
 }
 
@@ -34,7 +38,7 @@ pub struct Findings {
     pub gaps: BTreeSet<String>,
 }
 
-/// Grants permissions on demand. Only for a cluster inside this process: the operator never has one.
+/// Grants permissions on demand. Only for a dry run, or a cluster inside this process.
 #[derive(Debug)]
 pub struct AutoGrant {
     pub(crate) purpose: Purpose,

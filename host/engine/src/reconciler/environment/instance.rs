@@ -6,7 +6,7 @@ use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::event::Failure;
 use barbless_domain::external::http::HttpGrant;
-use barbless_domain::grant::approval::Approval;
+use barbless_domain::grant::approval::{Approval, ApprovalRequest};
 use barbless_domain::grant::policy::Policy;
 use barbless_domain::grant::{Grant, Interface, Permission};
 use barbless_domain::identity::ApplicationId;
@@ -111,6 +111,9 @@ pub struct Instance {
     pub absent_modules: watch::Receiver<AbsentModules>,
     /// How long it waits.
     pub intervals: Intervals,
+    /// The command line reconciles it once, without an operator. No hook runs on a schedule or an event.
+    #[doc(hidden)]
+    pub is_standalone: bool,
     /// Helm hooks are left out.
     pub skip_helm_hooks: bool,
     /// A fixed seed for new random values, for renders that are never applied.
@@ -149,16 +152,12 @@ impl Instance {
             uid: None,
             absent_modules: watch::channel(AbsentModules::all_disabled()).1,
             intervals: Intervals::default(),
+            is_standalone: false,
             skip_helm_hooks: false,
             known_seed: None,
             moment: None,
             scheduler: None,
         }
-    }
-
-    /// The grant for a version of its package.
-    pub(crate) fn grant(&self, package: &Package) -> Grant {
-        self.grant_for(&package.manifest.permissions)
     }
 
     /// The grant for a version that requests these permissions.
@@ -220,4 +219,13 @@ pub struct ApprovalSource {
     /// Its repository, or `local`.
     pub repository: String,
     pub approvals: watch::Receiver<KnownApprovals>,
+}
+
+impl ApprovalSource {
+    /// A source that approves this request and nothing else.
+    #[must_use]
+    pub fn only(request: &ApprovalRequest<'_>) -> Self {
+        let approvals = watch::channel(Some(Ok([request.approval()].into()))).1;
+        Self { repository: request.repository.to_owned(), approvals }
+    }
 }

@@ -29,7 +29,7 @@ pub struct Compiled {
 }
 
 /// Keeps a package in the library.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Loan {
     _slot: Arc<Slot>,
 }

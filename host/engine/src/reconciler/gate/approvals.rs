@@ -5,28 +5,27 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
-use barbless_domain::package::Package;
+use barbless_domain::package::{Manifest, Package};
 use barbless_domain::reason::Code;
 
 use crate::reconciler::environment::Environment;
-use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
+use crate::reconciler::environment::instance::{Grants, Instance};
 
 /// Pause after the approvals could not be listed, in milliseconds.
 const RETRY_MS: u64 = 15_000;
 
-impl Instance {
-    pub(crate) fn approval_request<'a>(
-        &'a self,
-        package: &'a Package,
-    ) -> Option<(ApprovalRequest<'a>, &'a ApprovalSource)> {
-        let source = self.approval_source.as_ref()?;
-        let (name, permissions) = (&package.manifest.name, &package.manifest.permissions);
-        Some((
-            ApprovalRequest { application: &self.id, repository: &source.repository, package: name, permissions },
-            source,
-        ))
-    }
+/// The permissions that a version requests. A bare chart declares none, and takes those of an approval.
+pub(crate) async fn requested(instance: &Instance, package: &Package) -> Result<Vec<Permission>, Failure> {
+    let approvals = if package.source.is_bare_chart() { approvals(instance).await? } else { None };
+    let (name, permissions) = (&package.manifest.name, &package.manifest.permissions);
+    Ok(match approvals {
+        Some((repository, all)) => {
+            ApprovalRequest { application: &instance.id, repository, package: name, permissions }.widest(&all)
+        }
+        None => permissions.clone(),
+    })
 }
 
 /// The application's repository and all approvals, if its grant needs one.
@@ -47,15 +46,13 @@ pub(crate) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[
 }
 
 /// Fails unless the package's request is approved or needs no approval.
-pub(crate) async fn check(env: &Environment, package: &Package) -> Result<(), Answer> {
+pub(crate) async fn check(env: &Environment, manifest: &Manifest, permissions: &[Permission]) -> Result<(), Answer> {
     let Some((repository, approvals)) = approvals(&env.instance).await? else { return Ok(()) };
-    let (manifest, application) = (&package.manifest, &env.id);
-    let request =
-        ApprovalRequest { application, repository, package: &manifest.name, permissions: &manifest.permissions };
+    let request = ApprovalRequest { application: &env.id, repository, package: &manifest.name, permissions };
     let version = manifest.version.to_string();
     match request.check(&version, &approvals) {
         Err(failure) if failure.reason == AWAITING_APPROVAL => {
-            let pending = PendingPermissions { id: request.id(), version, permissions: manifest.permissions.clone() };
+            let pending = PendingPermissions { id: request.id(), version, permissions: permissions.to_vec() };
             Err(PendingDecision { failure, subject: PendingSubject::Permissions(pending) }.into())
         }
         checked => Ok(checked?),

@@ -26,7 +26,7 @@ use crate::report::failure_of;
 pub(crate) const RETRY_MS: u64 = 5_000;
 
 /// The filters of the bindings of a package, each distinct program once.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Filters(BTreeMap<String, JqFilter>);
 
 impl Filters {

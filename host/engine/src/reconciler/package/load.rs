@@ -37,7 +37,7 @@ pub(crate) async fn deploy(packages: &Packages, version: &str) -> Result<(), Fai
 /// Reads the bundle that was fetched last; keeps it as the candidate.
 pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) -> Result<Loaded, Answer> {
     let fetched = packages.data().fetched.take();
-    // Another attempt fetches again: the bundle may have been mended.
+    // Another attempt fetches again: the bundle may have been fixed.
     let source = match fetched {
         Some(source) => source,
         None => packages.env.instance.bundles.fetch(version).await?,
@@ -69,7 +69,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
     }
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
-    approvals::check(&packages.env, &loaded.package).await?;
+    approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     for record in deployed.into_iter().chain(history.last()) {
         packages.env.instance.redactor.add_record(record, Some(&loaded.package));
@@ -121,7 +121,8 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
     let Compiled { package, components } = compiled;
     let id = &packages.env.id;
     package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
-    let grant = packages.env.instance.grant(&package);
+    let requested = approvals::requested(&packages.env.instance, &package).await?;
+    let grant = packages.env.instance.grant_for(&requested);
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
@@ -183,6 +184,7 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
     let filters = Filters::read(&packages.env.services.sandbox, &packages.jq, &hooks, &package.bindings).await?;
     let loaded = LoadedPackage {
         package,
+        requested,
         grant,
         hooks,
         components,
@@ -243,6 +245,17 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
     data.values = values.map(|values| with_global(&packages.env, values));
     data.applied = None;
     data.current = Some(candidate);
+    Ok(())
+}
+
+/// Gives the active package today's approval, if it is a bare chart. One with hooks has to be loaded again for that.
+pub(crate) async fn follow_approval(packages: &Packages) -> Result<(), Failure> {
+    let (current, instance) = (packages.current()?, &packages.env.instance);
+    let requested = approvals::requested(instance, &current.package).await?;
+    if requested != current.requested && current.package.components.is_empty() {
+        let grant = instance.grant_for(&requested);
+        packages.data().current = Some(Arc::new(LoadedPackage { requested, grant, ..LoadedPackage::clone(&current) }));
+    }
     Ok(())
 }
 

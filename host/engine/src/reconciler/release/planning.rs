@@ -20,9 +20,10 @@ use jiff::Timestamp;
 
 use super::manifests::ReleaseRenderer;
 use super::progress::MANAGER;
-use super::{Release, adoption, generated, lasting};
+use super::{Release, adoption, generated, lasting, standalone};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
+use crate::reconciler::package::load;
 use crate::reconciler::package::values::follow_helm_values;
 use crate::reconciler::templates::default_release_name;
 use crate::reconciler::{health, records};
@@ -119,6 +120,7 @@ pub(crate) async fn planned(
     maintenance: bool,
     take_over: bool,
 ) -> Result<Planned, Failure> {
+    load::follow_approval(&release.packages).await?;
     let package = release.packages.current()?;
     let cluster = &release.env.cluster;
     let mut history = records::read(&release.env, intent, take_over).await?;
@@ -182,7 +184,8 @@ pub(crate) async fn planned(
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     identity.exemptions = Some(release.gate.exemptions());
-    identity.requested_permissions = Some(package.package.manifest.permissions.clone());
+    identity.requested_permissions = Some(package.requested.clone());
+    standalone::mark(release, &package, &mut identity);
     let applied = history.iter().flat_map(|it| &it.objects).chain(plan.objects());
     identity.claim_templates.extend(applied.flat_map(|it| data_loss::claim_templates(&it.object)));
     identity.module_repository.clone_from(&release.env.instance.module_repository);
@@ -213,7 +216,8 @@ pub(crate) async fn planned(
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     Ok(Planned {
         restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
-        released: revisions::released(&stored, &plan, &unlabelled, maintenance),
+        released: revisions::released(&stored, &plan, &unlabelled, maintenance)
+            .map(|it| standalone::outdate(release, &package, history.last(), it)),
         several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
         plan,
         proposal,

@@ -22,7 +22,7 @@ use super::apply::{check_rbac, deploy};
 use super::planning::Planned;
 use super::{Release, generated};
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy, propose};
+use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::records;
 
 /// Finds out which revision "the one before the last" is and writes its number into the request. A process that goes on
@@ -110,7 +110,7 @@ async fn prepare_rollback<'a>(
                 }
                 recorded => (
                     package.grant.clone(),
-                    recorded.unwrap_or_else(|| manifest.permissions.clone()),
+                    recorded.unwrap_or_else(|| package.requested.clone()),
                     release.packages.patches(),
                 ),
             }
@@ -122,7 +122,8 @@ async fn prepare_rollback<'a>(
             let (compiled, _) = release.env.services.library.open(&release.env.services.sandbox, source).await?;
             let manifest = &compiled.package.manifest;
             policy::admit(&release.gate, &manifest.name, history, None).await?;
-            (release.env.instance.grant(&compiled.package), manifest.permissions.clone(), Record::patches_of(history))
+            let requested = approvals::requested(&release.env.instance, &compiled.package).await?;
+            (release.env.instance.grant_for(&requested), requested, Record::patches_of(history))
         }
     };
     let mut previous = release.env.cluster.inventory_of(history).await.map_err(cluster_failure)?;

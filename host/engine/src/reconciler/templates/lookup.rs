@@ -18,6 +18,7 @@ use tokio::runtime::Handle;
 
 use super::capabilities;
 use crate::reconciler::environment::Environment;
+use crate::reconciler::environment::auto_grant::Purpose;
 use crate::redaction::Redactor;
 
 /// The cluster as templates of one application see it.
@@ -43,7 +44,7 @@ impl ClusterLookup {
             cluster: env.cluster.clone(),
             application: env.id.clone(),
             grant,
-            grants_on_demand: env.purpose().is_some(),
+            grants_on_demand: env.purpose().is_some_and(|it| it != Purpose::Request),
             missing: RefCell::default(),
             has_failed: Cell::default(),
             redactor: Arc::clone(&env.instance.redactor),

@@ -1,0 +1,157 @@
+//! Internal. The decisions of `barbless install`, `upgrade` and `uninstall`.
+
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::event::Failure;
+use crate::hook::HookDeclaration;
+use crate::identity::ApplicationId;
+use crate::pipeline::App;
+use crate::reason::Code;
+
+#[cfg(test)]
+mod tests;
+
+/// Attempts at a step whose failure says that it may pass, when no operator retries it later.
+const ATTEMPTS: u32 = 3;
+/// Characters of `spec.charts[].versions`.
+const VERSIONS_MAX: usize = 256;
+
+/// The name of the Application for a release: the same if it fits, otherwise its beginning and a hash.
+#[must_use]
+pub fn application_name(release: &str) -> String {
+    match release.len() <= ApplicationId::NAME_MAX && !release.contains('.') {
+        true => release.to_owned(),
+        false => with_hash(release, release, ApplicationId::NAME_MAX),
+    }
+}
+
+/// The name of a new PackageRepository with this spec. Each chart gets its own, so that files in Git do not collide.
+#[must_use]
+pub fn repository_name(package: &str, spec: &Value) -> String {
+    with_hash(package, address(spec), 48)
+}
+
+fn with_hash(name: &str, hashed: &str, length: usize) -> String {
+    let hash = hex::encode(&Sha256::digest(hashed)[..3]);
+    let start: String = name.replace('.', "-").chars().take(length - hash.len() - 1).collect();
+    format!("{}-{hash}", start.trim_end_matches('-'))
+}
+
+fn address(spec: &Value) -> &str {
+    let repo = spec["registry"]["repo"].as_str().unwrap_or_default();
+    repo.strip_prefix("oci://").unwrap_or(repo).trim_end_matches('/')
+}
+
+fn charts(spec: &Value) -> &[Value] {
+    spec["charts"].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Whether the PackageRepository with the spec `live` reads the same place in the same way as `wanted`.
+#[must_use]
+pub fn is_same_source(live: &Value, wanted: &Value) -> bool {
+    address(live) == address(wanted) && charts(live).is_empty() == charts(wanted).is_empty()
+}
+
+/// The repository to use for `wanted`. An existing one is preferred, with the signatures and credentials that it requires.
+#[must_use]
+pub fn choose_repository<'a>(repositories: &'a [Value], wanted: &Value) -> Option<&'a Value> {
+    let has_chart = |it: &Value| charts(&it["spec"]).iter().any(|chart| chart["name"] == wanted["charts"][0]["name"]);
+    let usable = |it: &&Value| is_same_source(&it["spec"], wanted) && it["metadata"]["deletionTimestamp"].is_null();
+    repositories.iter().filter(usable).min_by_key(|it| (it["spec"]["verify"].is_null(), !has_chart(it)))
+}
+
+/// The spec `live` with the chart version of `wanted` added. Earlier versions stay, because a rollback needs them.
+///
+/// # Errors
+/// If the list of versions would be too long.
+pub fn offering(live: &Value, wanted: &Value) -> Result<Value, Failure> {
+    let (mut spec, mut listed) = (live.clone(), charts(live).to_vec());
+    let Some(chart) = charts(wanted).first() else { return Ok(spec) };
+    let version = chart["versions"].as_str().unwrap_or_default();
+    match listed.iter_mut().find(|it| it["name"] == chart["name"]) {
+        None => listed.push(chart.clone()),
+        Some(entry) => {
+            let range = entry["versions"].as_str().unwrap_or("*");
+            let constraint = barbless_compat::semver::Constraint::parse(range).ok();
+            if constraint.zip(version.parse().ok()).is_some_and(|(range, version)| range.matches(&version)) {
+                return Ok(spec);
+            }
+            let range = format!("{range} || {version}");
+            if range.len() > VERSIONS_MAX {
+                return Err(Code::BadArguments
+                    .failure(format!("the PackageRepository lists too many versions of chart {}", chart["name"]))
+                    .hint("replace them with a range in spec.charts[].versions"));
+            }
+            entry["versions"] = range.into();
+        }
+    }
+    spec["charts"] = json!(listed);
+    Ok(spec)
+}
+
+/// The hooks that run on a schedule or when objects change, and so need an operator.
+#[must_use]
+pub fn background_hooks(hooks: &[HookDeclaration]) -> Vec<&str> {
+    let needs_operator = |hook: &&HookDeclaration| {
+        hook.schedules().next().is_some() || hook.kubernetes().any(|it| !it.execute_on_events.is_empty())
+    };
+    hooks.iter().filter(needs_operator).map(|hook| hook.name.as_str()).collect()
+}
+
+/// How a reconciliation without an operator has ended, if it has.
+#[must_use]
+pub fn outcome(app: &App) -> Option<Result<(), Failure>> {
+    if app.is_finished() {
+        return Some(Ok(()));
+    }
+    let is_deleting = app.desired()?.deleting;
+    let Some(head) = app.lifecycle().head() else {
+        return match app.unmet() {
+            _ if is_deleting => None,
+            [] => Some(Ok(())),
+            unmet => Some(Err(Code::RequirementsNotMet.failure(unmet.join("; ")))),
+        };
+    };
+    head.failure.clone().filter(|it| it.retry_after_ms.is_none() || head.failures >= ATTEMPTS).map(Err)
+}
+
+/// How far the operator is with the current generation of an Application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Progress<'a> {
+    /// It is working on it, or has not seen it yet.
+    Working,
+    /// The objects are applied, and ready if the spec says to wait.
+    Applied,
+    /// It is not getting further, for the reason with this code.
+    Stalled(&'a str),
+}
+
+impl<'a> Progress<'a> {
+    /// Reads an Application.
+    #[must_use]
+    pub fn of(application: &'a Value) -> Self {
+        let status = &application["status"];
+        let reason = |kind: &str, holds: &str| {
+            let conditions = status["conditions"].as_array()?;
+            conditions.iter().find(|it| it["type"] == kind && it["status"] == holds)?["reason"].as_str()
+        };
+        if status["observedGeneration"] != application["metadata"]["generation"] {
+            return Self::Working;
+        }
+        let configured = Code::ConfigurationApplied.as_str();
+        let is_applying = reason("Reconciling", "True")
+            .is_some_and(|it| it == "Pending" || it == Code::SettingsChanged || it == Code::ApplyingManifests);
+        let is_updating = reason(Code::UpdateInstalled.as_str(), "False").is_some();
+        if reason(configured, "True").is_some() && !is_applying && !is_updating {
+            return Self::Applied;
+        }
+        // A retry shows the failure of the attempt before it.
+        let operations = status["tracking"]["report"]["operations"].as_array();
+        if operations.into_iter().flatten().any(|it| it["status"] == "Progressing") {
+            return Self::Working;
+        }
+        let held = reason(configured, "False").filter(|it| *it == Code::RolledBack && !is_applying);
+        reason("Stalled", "True").or(held).map_or(Self::Working, Self::Stalled)
+    }
+}

@@ -1,0 +1,59 @@
+use super::*;
+
+#[test]
+fn long_release_names_get_distinct_valid_application_names() {
+    assert_eq!(application_name("cert-manager"), "cert-manager");
+    let names = ["kube-prometheus-stack-one", "kube-prometheus-stack-two", "a.b", "a-b"].map(application_name);
+    assert!(names.iter().all(|name| ApplicationId::new("shop", name).is_ok()), "{names:?}");
+    assert_eq!(std::collections::BTreeSet::from_iter(&names).len(), 4);
+    assert!(names[0].starts_with("kube-prometheus-s-"), "{names:?}");
+}
+
+#[test]
+fn a_repository_keeps_what_it_offers_and_gains_the_version() {
+    let spec = |charts: Value| json!({"registry": {"repo": "oci://example.com/charts"}, "charts": charts});
+    let wanted = spec(json!([{"name": "web", "versions": "2.0.0"}]));
+    for (live, expected) in [
+        (json!([{"name": "web", "versions": "1.0.0"}]), json!([{"name": "web", "versions": "1.0.0 || 2.0.0"}])),
+        (json!([{"name": "web", "versions": ">=1"}]), json!([{"name": "web", "versions": ">=1"}])),
+        (json!([{"name": "web"}]), json!([{"name": "web"}])),
+        (json!([{"name": "db"}]), json!([{"name": "db"}, {"name": "web", "versions": "2.0.0"}])),
+    ] {
+        assert_eq!(offering(&spec(live), &wanted), Ok(spec(expected)));
+    }
+}
+
+#[test]
+fn a_repository_that_requires_signatures_is_not_bypassed() {
+    let repository = |name: &str, repo: &str, chart: &str, verify: Value| json!({"metadata": {"name": name}, "spec": {"registry": {"repo": repo}, "charts": [{"name": chart}], "verify": verify}});
+    let wanted = repository("", "oci://example.com/charts", "web", Value::Null);
+    let all = [
+        repository("elsewhere", "example.org/charts", "web", json!({})),
+        repository("other-chart", "example.com/charts", "db", Value::Null),
+        repository("same", "example.com/charts/", "web", Value::Null),
+        repository("signed", "example.com/charts", "db", json!({})),
+    ];
+    let chosen = |count: usize| choose_repository(&all[..count], &wanted["spec"])?["metadata"]["name"].as_str();
+    assert_eq!([1, 2, 3, 4].map(chosen), [None, Some("other-chart"), Some("same"), Some("signed")]);
+}
+
+#[test]
+fn only_the_status_of_the_current_generation_counts() {
+    let application = |observed: i64, conditions: &[[&str; 3]]| {
+        let conditions =
+            conditions.iter().map(|[kind, status, reason]| json!({"type": kind, "status": status, "reason": reason}));
+        json!({"metadata": {"generation": 2}, "status": {"observedGeneration": observed, "conditions": Vec::from_iter(conditions)}})
+    };
+    let (applied, failed) = (["ConfigurationApplied", "True", ""], ["Stalled", "True", "HookFailed"]);
+    for (observed, conditions, expected) in [
+        (1, &[applied][..], Progress::Working),
+        (1, &[failed], Progress::Working),
+        (2, &[applied], Progress::Applied),
+        (2, &[applied, ["Reconciling", "True", "ApplyingManifests"]], Progress::Working),
+        (2, &[applied, ["Stalled", "True", "Degraded"]], Progress::Applied),
+        (2, &[failed], Progress::Stalled("HookFailed")),
+        (2, &[["ConfigurationApplied", "False", "RolledBack"]], Progress::Stalled("RolledBack")),
+    ] {
+        assert_eq!(Progress::of(&application(observed, conditions)), expected, "{conditions:?}");
+    }
+}

@@ -1,0 +1,46 @@
+//! Turns what a bare chart lacks into a request that an administrator can approve.
+
+use barbless_domain::approval::PendingSubject;
+use barbless_domain::event::Answer;
+use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::input::Intent;
+use barbless_domain::reason::ExitClass;
+
+use super::Parts;
+use super::dry_run::dry_run;
+use super::pending_approval::Trial;
+use crate::reconciler::environment::auto_grant::{AutoGrant, Purpose};
+use crate::reconciler::gate::approvals;
+
+/// The answer to loading or rendering the desired version, with the whole request of a bare chart in place of its denial.
+pub(super) async fn complete(parts: &Parts, intent: &Intent, answer: Answer) -> Answer {
+    let lacks_permissions = match &answer {
+        Answer::NeedsApproval(pending) => {
+            matches!(&pending.subject, PendingSubject::Permissions(it) if it.version == intent.desired.version)
+        }
+        Answer::Failed(failure) => ExitClass::of(&failure.reason) == ExitClass::Denied,
+        _ => false,
+    };
+    if !lacks_permissions || intent.is_uninstalling() {
+        return answer;
+    }
+    Box::pin(request(parts, intent)).await.unwrap_or(answer)
+}
+
+async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
+    let env = &parts.env;
+    let (repository, approvals) = approvals::approvals(&env.instance).await.ok()??;
+    let source = env.instance.bundles.fetch(&intent.desired.version).await.ok()?;
+    // Hooks never run before their approval.
+    if !source.is_bare_chart() || source.iter().any(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm")) {
+        return None;
+    }
+    let manifest = source.manifest().ok()?;
+    let request = ApprovalRequest { application: &env.id, repository, package: &manifest.name, permissions: &[] };
+    let approved = ApprovalRequest { permissions: &request.widest(&approvals), ..request };
+    let Trial { services, mut instance, input } = Trial::new(parts, intent, &approved)?;
+    instance.auto_grant = Some(AutoGrant::new(Purpose::Request));
+    let needed = Box::pin(dry_run(services, instance, input)).await.granted;
+    let permissions = ApprovalRequest { permissions: &needed, ..request }.with_widest(&approvals);
+    approvals::check(env, &manifest, &permissions).await.err()
+}

@@ -1,0 +1,227 @@
+//! Helm's verbs.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use barbless_engine::flags::duration;
+use clap::{Args, ValueEnum};
+
+use super::{ChartSource, Connection, ValueFlags};
+
+const WITH_OPERATOR: &str = "With an operator";
+const WITHOUT_OPERATOR: &str = "Without an operator";
+
+/// `barbless install`
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct Install {
+    /// Name of the release, at most 53 characters.
+    pub name: String,
+    /// A folder, a chart archive, oci://HOST/PATH/NAME, a name with --repo, or REPO/NAME of `helm repo add`.
+    pub chart: PathBuf,
+    /// Namespace of the release. Default: the namespace of the current context.
+    #[arg(short, long)]
+    pub namespace: Option<String>,
+    /// Create the namespace if it does not exist.
+    #[arg(long)]
+    pub create_namespace: bool,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Show the permissions and the whole plan, and change nothing.
+    #[arg(
+        long, value_name = "BOOL", num_args = 0..=1, require_equals = true, action = clap::ArgAction::Set,
+        default_value = "false", default_missing_value = "true", value_parser = dry_run, hide_default_value = true
+    )]
+    pub dry_run: bool,
+    /// Print the PackageRepository, the approval and the Application instead of creating them.
+    #[arg(short, long, value_enum, conflicts_with_all = ["dry_run", "no_operator"])]
+    pub output: Option<Manifests>,
+    /// Wait until the objects are ready. Default: wait only for Helm hooks, or as the Application says.
+    #[arg(
+        long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true",
+        value_parser = wait
+    )]
+    pub wait: Option<bool>,
+    /// Has no effect: --wait includes Jobs.
+    #[arg(long, hide = true)]
+    pub wait_for_jobs: bool,
+    /// How long to wait. Default: 5m.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub timeout: Option<Duration>,
+    /// What to do with the CRDs in `crds/`. Default: create, or as the Application says.
+    #[arg(long, value_enum, value_name = "POLICY")]
+    pub crds: Option<Crds>,
+    /// The same as --crds skip.
+    #[arg(long, conflicts_with = "crds")]
+    pub skip_crds: bool,
+    /// Do not validate the values against `values.schema.json`.
+    #[arg(long)]
+    pub skip_schema_validation: bool,
+    /// Do not print the chart's NOTES.txt.
+    #[arg(long)]
+    pub hide_notes: bool,
+    /// Adopt the release of this name that Helm or Flux installed, or that was installed without an operator.
+    #[arg(long)]
+    pub take_ownership: bool,
+    /// With --yes, also confirm the deletion of PVCs, Namespaces and CRDs.
+    #[arg(long)]
+    pub allow_data_loss: bool,
+    /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db; may be repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = annotation)]
+    pub annotation: Vec<(String, String)>,
+    /// Apply only while this Application is ready; may be repeated.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", help_heading = WITH_OPERATOR)]
+    pub depends_on: Vec<String>,
+    /// Use this PackageRepository, or `local`, and do not change it. It must offer the same package as CHART.
+    #[arg(long, value_name = "NAME", help_heading = WITH_OPERATOR)]
+    pub repository: Option<String>,
+    /// Apply the release from this process, even if the cluster has an operator.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub no_operator: bool,
+    /// The Pod Security level that Pods must meet. Default: baseline.
+    #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]
+    pub pod_security: Option<PodSecurityLevel>,
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of what the package needs.
+    #[arg(long, value_name = "FILE", conflicts_with = "pod_security", help_heading = WITHOUT_OPERATOR)]
+    pub grants: Option<PathBuf>,
+    /// Install a package whose hooks on schedules and events will not run.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub skip_background_hooks: bool,
+    /// Omit Helm hooks.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub no_hooks: bool,
+    /// Where the chart comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
+    /// Its values.
+    #[command(flatten)]
+    pub values: ValueFlags,
+    /// The cluster.
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+/// `barbless upgrade`
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct Upgrade {
+    /// Install the release if it does not exist.
+    #[arg(short, long)]
+    pub install: bool,
+    /// Keep the values of the release, and merge the value flags into them. This is the default without value flags.
+    #[arg(long, alias = "reset-then-reuse-values")]
+    pub reuse_values: bool,
+    /// Drop the values of the release. This is the default with value flags.
+    #[arg(long, conflicts_with = "reuse_values")]
+    pub reset_values: bool,
+    /// The flags of `install`.
+    #[command(flatten)]
+    pub release: Install,
+}
+
+/// `barbless uninstall`
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct Uninstall {
+    /// Name of the release.
+    pub name: String,
+    /// Namespace of the release. Default: the namespace of the current context.
+    #[arg(short, long)]
+    pub namespace: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Show what would be deleted, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Succeed if there is no such release.
+    #[arg(long)]
+    pub ignore_not_found: bool,
+    /// Skip all delete hooks.
+    #[arg(long)]
+    pub no_hooks: bool,
+    /// Has no effect: the command always waits.
+    #[arg(long, hide = true)]
+    pub wait: bool,
+    /// How long to wait.
+    #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration)]
+    pub timeout: Duration,
+    /// Uninstall a release that an operator installed and that has no Application.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub no_operator: bool,
+    /// The installed chart or package, for delete hooks that the release record does not contain.
+    #[arg(long, value_name = "CHART", help_heading = WITHOUT_OPERATOR)]
+    pub package: Option<PathBuf>,
+    /// The Pod Security level that the Pods of delete hooks must meet, with --package. Default: baseline.
+    #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]
+    pub pod_security: Option<PodSecurityLevel>,
+    /// Grant only this to the delete hooks (YAML file: one grant, as in the operator configuration).
+    #[arg(long, value_name = "FILE", conflicts_with = "pod_security", help_heading = WITHOUT_OPERATOR)]
+    pub grants: Option<PathBuf>,
+    /// Where the chart of --package comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
+    /// The cluster.
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+/// Format of printed objects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum Manifests {
+    /// A YAML stream.
+    Yaml,
+    /// One JSON document of the kind List.
+    Json,
+}
+
+/// What happens to the CRDs in `crds/`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum Crds {
+    /// They are not applied.
+    Skip,
+    /// Missing ones are created.
+    Create,
+    /// Existing ones are upgraded too, if that is safe.
+    Upgrade,
+    /// They are upgraded even if others manage their fields, or a version is no longer served.
+    Replace,
+}
+
+/// A Pod Security level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum PodSecurityLevel {
+    /// No restrictions.
+    Privileged,
+    /// Prevents known privilege escalations.
+    Baseline,
+    /// Also requires a non-root user, seccomp and no capabilities.
+    Restricted,
+}
+
+/// Also takes Helm's strategies.
+fn wait(text: &str) -> Result<bool, String> {
+    match text {
+        "true" | "watcher" | "legacy" => Ok(true),
+        "false" | "hookOnly" => Ok(false),
+        _ => Err("use true or false".to_owned()),
+    }
+}
+
+/// Also takes Helm's strategies.
+fn dry_run(text: &str) -> Result<bool, String> {
+    match text {
+        "true" | "client" | "server" => Ok(true),
+        "false" | "none" => Ok(false),
+        _ => Err("use true or false".to_owned()),
+    }
+}
+
+fn annotation(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("write KEY=VALUE")?;
+    Ok((key.to_owned(), value.to_owned()))
+}

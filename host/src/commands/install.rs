@@ -1,0 +1,150 @@
+//! `barbless install` and `upgrade`: from Helm's flags to an Application, which the operator or this process reconciles.
+
+use std::time::Duration;
+
+use barbless_domain::package::Manifest;
+use barbless_domain::reason::Code;
+use barbless_engine::report::{Exit, Report};
+use barbless_operator::inspect_api::errors::refusal;
+use serde_json::Value;
+
+use self::application::Draft;
+use self::release::{Reconciler, Release};
+use super::debug::Session;
+use crate::cli::{Install, Upgrade};
+use crate::local_package;
+use crate::source::{self, Resolved};
+use crate::ui::Ui;
+
+mod application;
+mod manifests;
+mod operator;
+mod preview;
+pub(crate) mod release;
+mod repository;
+mod standalone;
+mod terminal;
+pub(crate) mod uninstall;
+
+/// Helm's default.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// What the user asked for.
+struct Request<'a> {
+    args: &'a Install,
+    chart: Resolved,
+    manifest: Manifest,
+    /// The merged value flags.
+    values: Value,
+    /// Whether they are merged into the values of the release.
+    reuses_values: bool,
+}
+
+impl<'a> Request<'a> {
+    async fn new(args: &'a Install, reuses_values: bool) -> Result<Self, Report> {
+        release::check_name(&args.name)?;
+        let chart = Box::pin(source::resolve(&args.chart, &args.source)).await?;
+        let manifest = local_package::manifest(&chart.path)?;
+        local_package::refuse_module(&manifest, "the operator's configuration lists it")?;
+        let values = args.values.read_for(&chart.path)?;
+        if !chart.is_downloaded() {
+            local_package::build_hooks(&chart.path, &Ui::new(true))?;
+        }
+        Ok(Self { args, chart, manifest, values, reuses_values })
+    }
+
+    fn timeout(&self) -> Duration {
+        self.args.timeout.unwrap_or(TIMEOUT)
+    }
+}
+
+/// Runs `barbless install`.
+pub(crate) async fn install(args: &Install) -> Result<Exit, Report> {
+    let check = |release: &Release| match release.is_installed() {
+        true => Err(Code::ReleaseExists.failure("the release exists").hint("change it with barbless upgrade").into()),
+        false => Ok(()),
+    };
+    Box::pin(run(Request::new(args, false).await?, check)).await
+}
+
+/// Runs `barbless upgrade`.
+pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
+    let reuses_values = args.reuse_values || (!args.reset_values && args.release.values.is_empty());
+    let check = |release: &Release| match args.install || args.release.take_ownership || release.exists() {
+        true => Ok(()),
+        false => Err(release::not_found().hint("check --namespace, or add --install")),
+    };
+    Box::pin(run(Request::new(&args.release, reuses_values).await?, check)).await
+}
+
+async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report>) -> Result<Exit, Report> {
+    let args = request.args;
+    if let Some(format) = args.output {
+        return Box::pin(manifests::print(&request, format)).await;
+    }
+    let session = Session::open(&args.connection).await?;
+    let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
+    let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+    check(&release).map_err(|report| report.at(release.to_string()))?;
+    let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
+    check_flags(args, reconciler)?;
+    let draft = Draft::new(&request, &release, reconciler)?;
+    if !args.create_namespace && !args.dry_run {
+        release::require_namespace(&session, namespace).await?;
+    }
+    match reconciler {
+        Reconciler::Operator => Box::pin(operator::apply(&session, &request, &release, draft)).await,
+        Reconciler::ThisProcess => Box::pin(standalone::apply(&session, &request, &release, draft)).await,
+    }
+}
+
+/// A flag that would have no effect is an error.
+fn check_flags(args: &Install, reconciler: Reconciler) -> Result<(), Report> {
+    let (flags, why, hint): (&[_], _, _) = match reconciler {
+        Reconciler::Operator => (
+            &[
+                ("--pod-security", args.pod_security.is_some()),
+                ("--grants", args.grants.is_some()),
+                ("--skip-background-hooks", args.skip_background_hooks),
+                ("--no-hooks", args.no_hooks),
+            ],
+            "does not apply to a release of the operator",
+            "remove it, or add --no-operator; the operator takes grants from its configuration",
+        ),
+        Reconciler::ThisProcess => (
+            &[("--depends-on", !args.depends_on.is_empty()), ("--repository", args.repository.is_some())],
+            "needs an operator",
+            "remove it",
+        ),
+    };
+    match flags.iter().find(|(_, is_given)| *is_given) {
+        Some((flag, _)) => Err(Report::new(Code::BadArguments.as_str(), format!("{flag} {why}")).hint(hint)),
+        None => Ok(()),
+    }
+}
+
+async fn create_namespace(session: &Session, request: &Request<'_>, release: &Release) -> Result<(), Report> {
+    if !request.args.create_namespace {
+        return Ok(());
+    }
+    ask(session, session.cluster.ensure_namespace(release.id.namespace())).await
+}
+
+/// Sends a request within `--request-timeout`.
+async fn ask<T>(
+    session: &Session,
+    request: impl Future<Output = Result<T, barbless_cluster::Error>>,
+) -> Result<T, Report> {
+    session.within(async { request.await.map_err(refusal) }).await
+}
+
+/// `None` if RBAC forbids the request.
+async fn ask_if_allowed<T>(
+    session: &Session,
+    request: impl Future<Output = Result<T, barbless_cluster::Error>>,
+) -> Result<Option<T>, Report> {
+    match ask(session, request).await {
+        Err(report) if report.code == Code::Forbidden => Ok(None),
+        answer => answer.map(Some),
+    }
+}

@@ -1,0 +1,135 @@
+//! The Application that the flags describe.
+
+use std::collections::BTreeMap;
+
+use barbless_cluster::SeenApplication;
+use barbless_domain::install::application_name;
+use barbless_domain::reason::Code;
+use barbless_domain::request::TAKE_OVER;
+use barbless_engine::report::{Exit, Report};
+use serde_json::{Map, Value, json};
+
+use super::Request;
+use super::release::{Reconciler, Release, parse, skeleton};
+use crate::cli::Crds;
+
+/// An Application that is not written yet. Fields of an existing one that no flag names are kept.
+pub(super) struct Draft {
+    /// Without a status, and with only the metadata that a user writes.
+    pub(super) object: Value,
+    /// The annotations that the flags add.
+    pub(super) annotations: BTreeMap<String, String>,
+}
+
+impl Draft {
+    pub(super) fn new(request: &Request<'_>, release: &Release, reconciler: Reconciler) -> Result<Self, Report> {
+        let (args, manifest) = (request.args, &request.manifest);
+        let mut object = skeleton(release.id.namespace(), &release.name);
+        let mut all_annotations = Map::new();
+        match &release.application {
+            Some(live) => {
+                check_change(request, live).map_err(|report| report.at(release.to_string()))?;
+                (object["metadata"]["name"], object["spec"]) = (live["metadata"]["name"].clone(), live["spec"].clone());
+                all_annotations = live["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
+                // It has a copy of an earlier spec.
+                all_annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
+            }
+            None if release.is_of_helm && !args.take_ownership => {
+                return Err(Report::new(Code::ReleaseOfHelm.as_str(), "Helm manages a release of this name")
+                    .at(release.to_string())
+                    .hint("adopt it with --take-ownership, or use another name"));
+            }
+            // Helm's defaults.
+            None => {
+                let settings = &mut object["spec"]["release"];
+                (settings["wait"], settings["crds"]) = (false.into(), "Create".into());
+            }
+        }
+        let spec = &mut object["spec"];
+        (spec["packageName"], spec["packageVersion"]) =
+            (manifest.name.as_str().into(), manifest.version.to_string().into());
+        let mut settings = if request.reuses_values { previous_values(release, reconciler)? } else { Map::new() };
+        barbless_template::merge(&mut settings, request.values.as_object().cloned().unwrap_or_default());
+        match spec.as_object_mut() {
+            Some(spec) if settings.is_empty() => drop(spec.remove("settings")),
+            _ => spec["settings"] = settings.into(),
+        }
+        // Without an operator, nobody would end the attempt later.
+        let timeout = args.timeout.or((reconciler == Reconciler::ThisProcess).then(|| request.timeout()));
+        let crds = args.skip_crds.then_some(Crds::Skip).or(args.crds);
+        for (field, value) in [
+            ("wait", args.wait.map(Value::from)),
+            ("timeout", timeout.map(|it| format!("{}s", it.as_secs().max(1)).into())),
+            ("crds", crds.map(|it| format!("{it:?}").into())),
+            ("skipSchemaValidation", args.skip_schema_validation.then_some(true.into())),
+        ] {
+            if let Some(value) = value {
+                spec["release"][field] = value;
+            }
+        }
+        if let Some(Value::Object(settings)) = spec.get_mut("release").filter(|_| crds == Some(Crds::Upgrade)) {
+            settings.remove("crds");
+        }
+        if !args.depends_on.is_empty() {
+            let dependencies = args.depends_on.iter().map(|it| match it.split_once('/') {
+                Some((namespace, name)) => json!({"namespace": namespace, "name": application_name(name)}),
+                None => json!({"name": application_name(it)}),
+            });
+            spec["dependsOn"] = dependencies.collect();
+        }
+        let mut annotations = BTreeMap::from_iter(args.annotation.iter().cloned());
+        annotations.extend(args.take_ownership.then(|| (TAKE_OVER.to_owned(), "true".to_owned())));
+        all_annotations.extend(annotations.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
+        if !all_annotations.is_empty() {
+            object["metadata"]["annotations"] = all_annotations.into();
+        }
+        let draft = Self { object, annotations };
+        match draft.seen()?.desired.refused.into_iter().find(|it| draft.annotations.contains_key(&it.place)) {
+            Some(refused) => Err(Report::from(refused.failure).at(refused.place).exit(Exit::Usage)),
+            None => Ok(draft),
+        }
+    }
+
+    /// As the reconciler reads it.
+    pub(super) fn seen(&self) -> Result<SeenApplication, Report> {
+        let mut object = self.object.clone();
+        object["metadata"]["generation"] = 1.into();
+        parse(&object)
+    }
+}
+
+fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
+    let (spec, wanted) = (&live["spec"], &request.manifest.name);
+    let refuse = |message: String, hint| Err(Report::new(Code::BadArguments.as_str(), message).hint(hint));
+    if !live["metadata"]["deletionTimestamp"].is_null() {
+        Err(Report::new(Code::Deleting.as_str(), "the Application is being deleted").hint("wait until it is gone"))
+    } else if spec["packageName"] != *wanted {
+        refuse(
+            format!("the release is of package {}, not \"{wanted}\"", spec["packageName"]),
+            "check its name and the chart",
+        )
+    } else if !spec["maintenance"].is_null() {
+        refuse("the Application is in maintenance mode".to_owned(), "remove spec.maintenance first")
+    } else {
+        Ok(())
+    }
+}
+
+/// The values of an adopted release are not among them: the reconciler keeps those beneath the settings.
+fn previous_values(release: &Release, reconciler: Reconciler) -> Result<Map<String, Value>, Report> {
+    let values = match (&release.application, release.current()) {
+        (Some(live), _) => &live["spec"]["settings"],
+        (None, Some(record)) if reconciler == Reconciler::ThisProcess => &record.settings,
+        (None, Some(record)) if !release.is_standalone() => {
+            let identity = record.identity();
+            if identity.is_some_and(|it| !it.secret_settings.is_empty() || !it.helm_values.is_empty()) {
+                return Err(Report::new(Code::BadArguments.as_str(), "the values of the release may be secret")
+                    .at(release.to_string())
+                    .hint("a new Application would show them; pass its values with -f, or create it with kubectl"));
+            }
+            &record.settings
+        }
+        _ => &Value::Null,
+    };
+    Ok(values.as_object().cloned().unwrap_or_default())
+}

@@ -1,0 +1,84 @@
+//! `install -o yaml`: the objects for the operator, to keep in Git.
+
+use barbless_cluster::Cluster;
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_engine::reconciler::{Grants, Purpose};
+use barbless_engine::report::{Exit, Report};
+use serde_json::{Value, json};
+
+use super::application::Draft;
+use super::preview::{self, Preview, Setup};
+use super::release::{Reconciler, Release};
+use super::repository::Repository;
+use super::{Request, check_flags, operator};
+use crate::cli::Manifests;
+use crate::commands::debug::Session;
+use crate::local_package::KUBERNETES_VERSION;
+use crate::local_platform::LocalPlatform;
+use crate::{local_cluster, output};
+
+/// The permissions come from a render against the cluster of the kubeconfig, or against an empty one if there is none.
+pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Exit, Report> {
+    let args = request.args;
+    check_flags(args, Reconciler::Operator)?;
+    let session = match Session::open(&args.connection).await {
+        Err(report) if args.connection.is_given() => return Err(report),
+        session => session.ok(),
+    };
+    let namespace = args.namespace.as_deref().or(session.as_ref().map(|it| it.config.default_namespace.as_str()));
+    let namespace = namespace.unwrap_or("default");
+    let release = match &session {
+        Some(session) => Box::pin(Release::find(session, namespace, &args.name, false)).await?,
+        None => Release::new(namespace, &args.name)?,
+    };
+    let repository = match session.as_ref().filter(|_| release.application.is_some()) {
+        Some(session) => Box::pin(Repository::find(session, request, &release)).await?,
+        None => Repository::new(request)?,
+    };
+    let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
+    if repository.name != LOCAL {
+        draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
+    }
+    let Preview { permissions, .. } = match &session {
+        Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,
+        None => Box::pin(preview_offline(request, &draft)).await?,
+    };
+    let (application, package) = (&release.id, &request.manifest.name);
+    let approval = ApprovalRequest { application, repository: &repository.name, package, permissions: &permissions };
+    let own_namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+    let objects = [
+        args.create_namespace.then_some(own_namespace),
+        repository.object(),
+        Some(barbless_cluster::approval_object(&approval)),
+        Some(draft.object),
+    ];
+    let objects: Vec<Value> = objects.into_iter().flatten().collect();
+    if let Some(note) = repository.left_to_do(request) {
+        output::tell(&note);
+    }
+    output::print(&match format {
+        Manifests::Json => format!("{:#}\n", json!({"apiVersion": "v1", "kind": "List", "items": objects})),
+        Manifests::Yaml => objects.iter().map(output::yaml).collect::<Result<Vec<_>, _>>()?.join("---\n"),
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
+    let devcluster = local_cluster::start(None, false).await?;
+    let client = local_cluster::client_of(&devcluster);
+    let preview = async {
+        Cluster::new(client.clone()).ensure_namespace(draft.seen()?.id.namespace()).await?;
+        let setup = Setup {
+            grants: Grants::AsAsked,
+            purpose: Some(Purpose::SurveyInstall),
+            platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
+            is_standalone: false,
+            cluster: String::new(),
+        };
+        preview::of(client, request, draft, setup).await
+    };
+    let preview = Box::pin(preview).await;
+    devcluster.stop().await;
+    preview
+}

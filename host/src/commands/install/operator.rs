@@ -1,0 +1,222 @@
+//! Writes the objects from which the operator installs a release, and follows its status.
+
+use std::time::Duration;
+
+use barbless_domain::approval::APPROVE_DELETION;
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::grant::Permission;
+use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::install::Progress;
+use barbless_domain::reason::Code;
+use barbless_domain::request::RETRY;
+use barbless_engine::format::text_of;
+use barbless_engine::reconciler::{Grants, Purpose};
+use barbless_engine::report::{Exit, Report, printable};
+use barbless_operator::inspect_api::status::Operator;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::application::Draft;
+use super::preview::{self, Preview, Setup};
+use super::release::Release;
+use super::repository::Repository;
+use super::{Request, ask, ask_if_allowed, create_namespace, terminal};
+use crate::commands::debug::Session;
+use crate::local_platform::LocalPlatform;
+use crate::output;
+
+pub(super) const POLL: Duration = Duration::from_millis(250);
+/// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
+const SETTLED: Duration = Duration::from_secs(5);
+
+/// A dry run cannot know the operator's grant, so it assumes that all is granted.
+pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
+    let version = ask(session, session.cluster.version()).await?;
+    let setup = Setup {
+        grants: Grants::AsAsked,
+        purpose: Some(Purpose::Preview),
+        platform: LocalPlatform::of_package(&request.chart.path, None, &version)?,
+        is_standalone: false,
+        cluster: terminal::cluster_name(session, "through the operator"),
+    };
+    Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
+}
+
+/// Fails if the operator is known to be down.
+pub(super) async fn require_running(session: &Session, release: &Release) -> Result<(), Report> {
+    let Operator::Down(why) = session.operator_of(release.id.namespace()).await else { return Ok(()) };
+    let report = Report::new(Code::OperatorNotFound.as_str(), format!("the operator does not run: {why}"));
+    Err(report.hint(if release.application.is_some() { "start it" } else { "start it, or add --no-operator" }))
+}
+
+/// Installs or upgrades a release.
+pub(super) async fn apply(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    mut draft: Draft,
+) -> Result<Exit, Report> {
+    let repository = Box::pin(Repository::find(session, request, release)).await?;
+    if repository.name != LOCAL {
+        draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
+    }
+    let preview = match Box::pin(preview(session, request, &draft)).await {
+        Ok(preview) => Some(preview),
+        Err(report) if operator_may_succeed(&report, &draft) => {
+            output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
+            None
+        }
+        Err(report) => return Err(report),
+    };
+    let package = &request.manifest.name;
+    let unapproved =
+        ApprovalRequest { application: &release.id, repository: &repository.name, package, permissions: &[] };
+    let permissions = match &preview {
+        Some(preview) => {
+            terminal::show(request, release, preview)?;
+            to_approve(session, request, ApprovalRequest { permissions: &preview.permissions, ..unapproved }).await?
+        }
+        None => None,
+    };
+    let approval =
+        permissions.iter().map(|_| format!("approve these permissions for {package} in {}", release.id.namespace()));
+    let verb = if release.application.is_some() { "update" } else { "create" };
+    let application = format!("{verb} Application {}/{}", release.id.namespace(), release.id.name());
+    terminal::section(
+        "for the operator",
+        repository.describe(request).into_iter().chain(approval).chain([application]),
+    )?;
+    if request.args.dry_run {
+        return terminal::end_dry_run(preview.as_ref());
+    }
+    require_running(session, release).await?;
+    terminal::confirm_apply(request, preview.as_ref())?;
+
+    create_namespace(session, request, release).await?;
+    Box::pin(repository.write(session, request)).await?;
+    if let Some(permissions) = &permissions
+        && ask_if_allowed(session, session.cluster.approve(&ApprovalRequest { permissions, ..unapproved }))
+            .await?
+            .is_none()
+    {
+        output::tell("you may not approve permissions; an administrator has to, if the grant requires it");
+    }
+    let written = write(session, release, draft).await?;
+    let confirmed = preview.and_then(|it| it.data_loss).map(|it| it.objects);
+    Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
+    terminal::succeeded(session, request, release).await
+}
+
+/// The operator has permissions of its own, and waits for the dependencies that bring a kind.
+fn operator_may_succeed(report: &Report, draft: &Draft) -> bool {
+    match Code::parse(&report.code) {
+        Some(Code::Forbidden | Code::ClusterReadForbidden | Code::RbacMissing) => true,
+        Some(Code::KindNotServed) => !draft.object["spec"]["dependsOn"].is_null(),
+        _ => false,
+    }
+}
+
+/// The permissions of the approval to create, unless there is one or the user may not see approvals.
+async fn to_approve(
+    session: &Session,
+    request: &Request<'_>,
+    needed: ApprovalRequest<'_>,
+) -> Result<Option<Vec<Permission>>, Report> {
+    let Some(approvals) = ask_if_allowed(session, session.cluster.approvals()).await? else { return Ok(None) };
+    let is_bare = barbless_engine::bundle::platform::read_package(&request.chart.path)?.is_bare_chart();
+    let permissions = if is_bare { needed.with_widest(&approvals) } else { needed.permissions.to_vec() };
+    let is_new = ApprovalRequest { permissions: &permissions, ..needed }.changes(&approvals).is_some();
+    Ok(is_new.then_some(permissions))
+}
+
+async fn write(session: &Session, release: &Release, mut draft: Draft) -> Result<Value, Report> {
+    let written = match &release.application {
+        None => ask(session, session.cluster.create_for_user(&draft.object)).await?,
+        Some(live) => {
+            if Progress::of(live) != Progress::Applied {
+                draft.annotations.insert(RETRY.to_owned(), jiff::Timestamp::now().to_string());
+            }
+            ask(session, session.cluster.replace_spec(live, &draft.object["spec"], &draft.annotations)).await?
+        }
+    };
+    for field in ["release", "dependsOn"] {
+        if written["spec"][field].is_null() && !draft.object["spec"][field].is_null() {
+            tracing::warn!("spec.{field} was dropped because the operator's CRDs are older than this command");
+        }
+    }
+    Ok(written)
+}
+
+/// Shows the status until `written` is applied, or gone if it is being deleted. `confirmed` are the objects whose deletion the
+/// user has seen.
+pub(super) async fn follow(
+    session: &Session,
+    release: &Release,
+    written: &Value,
+    mut confirmed: Option<Vec<String>>,
+    timeout: Duration,
+) -> Result<(), Report> {
+    let target = ObjectRef::of(written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
+    let is_deleting = !written["metadata"]["deletionTimestamp"].is_null();
+    let (begun, mut shown, mut standing) = (Instant::now(), String::new(), (Value::Null, Instant::now()));
+    let (live, report) = loop {
+        let live = ask(session, session.cluster.get(&target)).await?;
+        let Some(live) = live.filter(|it| it["metadata"]["uid"] == written["metadata"]["uid"]) else {
+            let gone = Report::new(Code::ApplicationNotFound.as_str(), "the Application was deleted");
+            return if is_deleting { Ok(()) } else { Err(gone.at(release.to_string())) };
+        };
+        let (status, is_changed) = (&live["status"], !is_deleting && live["spec"] != written["spec"]);
+        if is_changed {
+            return Err(Report::new(Code::RequestChanged.as_str(), "somebody else has changed the Application"));
+        }
+        let progress = Progress::of(&live);
+        if progress == Progress::Applied && !is_deleting {
+            return Ok(());
+        }
+        let line = progress_line(status);
+        if line != shown && status["observedGeneration"] == live["metadata"]["generation"] {
+            output::tell(&format!("├─ {line}"));
+            shown = line;
+        }
+        let state = json!([status["summary"], status["tracking"]]);
+        if state != standing.0 {
+            standing = (state, Instant::now());
+        }
+        let pending = &status["pendingDeletion"];
+        if progress != Progress::Working && confirmed.take_if(|it| json!(it) == pending["objects"]).is_some() {
+            let id = pending["id"].as_str();
+            ask(session, session.cluster.annotate_application(&release.id, APPROVE_DELETION, id)).await?;
+        } else if let Progress::Stalled(reason) = progress
+            && standing.1.elapsed() >= SETTLED
+        {
+            let report = Report::from(barbless_domain::event::Failure::new(reason, "the operator cannot go on"));
+            break (live.clone(), report.hint(hint(reason)));
+        } else if begun.elapsed() >= timeout {
+            let report = Report::new(Code::TimedOut.as_str(), format!("it did not finish within {timeout:?}"));
+            break (live, report.hint("the operator goes on"));
+        }
+        tokio::time::sleep(POLL).await;
+    };
+    if let Ok(why) = Box::pin(session.why(&release.id, &live, false)).await {
+        output::tell(&format!("\n{why}"));
+    }
+    Err(report.at(release.to_string()))
+}
+
+fn hint(reason: &str) -> &'static str {
+    match Code::parse(reason) {
+        Some(Code::ClusterScopeNotGranted | Code::NotGranted | Code::ForeignNamespace) => {
+            "approvals count only if the package's grant has `asApproved: true`; the operator retries by itself"
+        }
+        _ => "the Application stays, and the operator retries by itself",
+    }
+}
+
+fn progress_line(status: &Value) -> String {
+    let (summary, tracking) = (&status["summary"], &status["tracking"]);
+    let message = text_of(&summary["message"]).lines().next().unwrap_or_default();
+    let steps = tracking["completed"].as_u64().zip(tracking["remaining"].as_u64().filter(|it| *it > 0));
+    let steps = steps.map(|(completed, remaining)| format!(" ({completed} of {} steps)", completed + remaining));
+    printable(&format!("{}: {message}{}", text_of(&summary["state"]), steps.unwrap_or_default()), false)
+}

@@ -1,0 +1,147 @@
+//! What the cluster has under the name of a release, and who reconciles it.
+
+use std::fmt;
+
+use barbless_cluster::{Record, SeenApplication, crd};
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::install::application_name;
+use barbless_domain::reason::Code;
+use barbless_domain::release::ReleaseStatus;
+use barbless_engine::report::{Exit, Report};
+use serde_json::{Value, json};
+
+use super::{ask, ask_if_allowed};
+use crate::commands::debug::Session;
+
+/// Who applies a release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reconciler {
+    Operator,
+    ThisProcess,
+}
+
+/// A release that may not exist yet.
+pub(super) struct Release {
+    /// As the user wrote it.
+    pub(super) name: String,
+    pub(super) id: ApplicationId,
+    pub(super) application: Option<Value>,
+    /// The revisions of Barbless. Empty if the user may not read them.
+    pub(super) history: Vec<Record>,
+    /// Whether Helm has a release of this name.
+    pub(super) is_of_helm: bool,
+    has_operator: bool,
+}
+
+impl Release {
+    /// One that is known not to exist.
+    pub(super) fn new(namespace: &str, name: &str) -> Result<Self, Report> {
+        let (id, name) = (identity(namespace, name)?, name.to_owned());
+        Ok(Self { name, id, application: None, history: Vec::new(), is_of_helm: false, has_operator: false })
+    }
+
+    pub(super) async fn find(
+        session: &Session,
+        namespace: &str,
+        name: &str,
+        no_operator: bool,
+    ) -> Result<Self, Report> {
+        let (cluster, mut release) = (&session.cluster, Self::new(namespace, name)?);
+        match ask(session, cluster.list(&crd::gvk("Application"), Some(namespace), "")).await {
+            Ok(all) => {
+                let by_release = all.iter().find(|it| it["spec"]["release"]["name"] == name);
+                let by_name = || all.iter().find(|it| it["metadata"]["name"] == release.id.name());
+                (release.application, release.has_operator) = (by_release.or_else(by_name).cloned(), true);
+            }
+            Err(report) if report.code == Code::KindNotServed => {}
+            Err(report) if report.code == Code::Forbidden && no_operator => release.has_operator = true,
+            Err(report) => return Err(report),
+        }
+        if let Some(application) = &release.application {
+            release.id = parse(application)?.id;
+        }
+        release.history = ask_if_allowed(session, cluster.release_history(&release.id)).await?.unwrap_or_default();
+        if release.history.is_empty() {
+            release.is_of_helm = ask_if_allowed(session, cluster.helm_release(&release.id)).await?.flatten().is_some();
+        }
+        Ok(release)
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.application.is_some() || !self.history.is_empty() || self.is_of_helm
+    }
+
+    /// Whether installing again could replace values that are in use.
+    pub(super) fn is_installed(&self) -> bool {
+        self.application.is_some() || self.history.iter().any(|it| it.status != ReleaseStatus::Failed)
+    }
+
+    pub(super) fn is_standalone(&self) -> bool {
+        self.history.last().is_some_and(Record::is_standalone)
+    }
+
+    /// The revision whose values are in use.
+    pub(super) fn current(&self) -> Option<&Record> {
+        self.history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).or(self.history.last())
+    }
+
+    /// A release stays with whoever has it, unless the user hands it to the operator.
+    pub(super) fn reconciler(&self, no_operator: bool, take_ownership: bool) -> Result<Reconciler, Report> {
+        match self.application {
+            Some(_) if no_operator => Err(Report::new(Code::BadArguments.as_str(), "the release has an Application")
+                .at(self.to_string())
+                .hint("remove --no-operator")),
+            Some(_) => Ok(Reconciler::Operator),
+            None if no_operator || !self.has_operator || (self.is_standalone() && !take_ownership) => {
+                Ok(Reconciler::ThisProcess)
+            }
+            None => Ok(Reconciler::Operator),
+        }
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.id.namespace(), self.name)
+    }
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), Report> {
+    ApplicationId::new("default", "release").and_then(|it| it.with_release(Some(name))).map(drop).map_err(|bad| {
+        Report::new(Code::BadName.as_str(), bad.to_string()).hint("the name of the release comes before the chart")
+    })
+}
+
+/// An Application with only the names of a release.
+pub(super) fn skeleton(namespace: &str, name: &str) -> Value {
+    let own_name = application_name(name);
+    let release = if own_name == name { json!({}) } else { json!({"name": name}) };
+    json!({
+        "apiVersion": format!("{}/{}", crd::GROUP, crd::VERSION), "kind": "Application",
+        "metadata": {"name": own_name, "namespace": namespace},
+        "spec": {"packageName": "", "packageVersion": "", "release": release},
+    })
+}
+
+pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
+    Ok(parse(&skeleton(namespace, name))?.id)
+}
+
+pub(super) fn parse(application: &Value) -> Result<SeenApplication, Report> {
+    SeenApplication::parse(application).map_err(|bad| bad.failure().into())
+}
+
+pub(super) fn not_found() -> Report {
+    Report::new(Code::NoRelease.as_str(), "there is no such release").exit(Exit::NotFound)
+}
+
+/// Passes if the user may not read namespaces.
+pub(super) async fn require_namespace(session: &Session, name: &str) -> Result<(), Report> {
+    let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
+    let target = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
+    match ask_if_allowed(session, session.cluster.get(&target)).await? {
+        Some(None) => Err(Report::new(Code::NotFound.as_str(), format!("there is no namespace '{name}'"))
+            .hint("check --namespace, or add --create-namespace")),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,204 @@
+//! The PackageRepository through which the operator gets the chart.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use barbless_cluster::crd;
+use barbless_domain::catalogue::usage::Kind;
+use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, SCAN_ANNOTATION, VersionId};
+use barbless_domain::install::{choose_repository, is_same_source, offering, repository_name};
+use barbless_domain::reason::Code;
+use barbless_engine::format::{list, text_of};
+use barbless_engine::report::Report;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::operator::POLL;
+use super::release::Release;
+use super::{Request, ask, ask_if_allowed};
+use crate::commands::debug::Session;
+use crate::source::Origin;
+
+/// How long a scan may take. An operator of one namespace never scans, and needs no catalog.
+const SCAN: Duration = Duration::from_secs(120);
+
+/// A repository, and what has to be written for it to offer the version.
+pub(super) struct Repository {
+    pub(super) name: String,
+    change: Change,
+    /// The login that a new repository refers to.
+    login: Option<(String, String)>,
+}
+
+enum Change {
+    None,
+    Create {
+        spec: Value,
+    },
+    /// The spec may be the same: then only a scan is requested.
+    Extend {
+        live: Value,
+        spec: Value,
+    },
+}
+
+fn origin<'a>(request: &'a Request<'_>) -> Result<&'a Origin, Report> {
+    request.chart.origin.as_ref().ok_or_else(|| {
+        Report::new(Code::BadArguments.as_str(), "the operator can get a chart only from a repository")
+            .at(request.args.chart.display().to_string())
+            .hint(
+                "add --no-operator to apply it from here; or push it to a registry and install oci://…; or name a \
+                 repository that has it with --repository",
+            )
+    })
+}
+
+impl Repository {
+    fn existing(name: &str) -> Self {
+        Self { name: name.to_owned(), change: Change::None, login: None }
+    }
+
+    /// Without a look at the cluster. Only a login from the flags is stored: one from a file may be personal.
+    pub(super) fn new(request: &Request<'_>) -> Result<Self, Report> {
+        if let Some(name) = &request.args.repository {
+            return Ok(Self::existing(name));
+        }
+        let Origin { package_name, repository, credentials, .. } = origin(request)?;
+        let (name, mut spec) = (repository_name(package_name, repository), repository.clone());
+        if credentials.is_some() && request.args.source.username.is_none() {
+            return Err(Report::new(
+                Code::RegistryUnauthorized.as_str(),
+                "the operator needs a login for this repository",
+            )
+            .hint("pass the one to store in the cluster with --username and --password-stdin"));
+        }
+        if credentials.is_some() {
+            spec["registry"]["secretRef"] = json!({"name": name});
+        }
+        Ok(Self { name, change: Change::Create { spec }, login: credentials.clone() })
+    }
+
+    /// Prefers a repository of the cluster. That of an existing Application cannot be replaced.
+    pub(super) async fn find(session: &Session, request: &Request<'_>, release: &Release) -> Result<Self, Report> {
+        let own = release.application.as_ref().map(|it| it["spec"]["packageRepositoryName"].as_str().unwrap_or(LOCAL));
+        let other = |own: &str| {
+            Report::new(Code::BadArguments.as_str(), format!("the release comes from the repository '{own}'"))
+                .at(release.to_string())
+                .hint(format!("use the chart of that repository, or add --repository {own} if it offers this version"))
+        };
+        match (&request.args.repository, own) {
+            (Some(name), Some(own)) if name != own => return Err(other(own)),
+            (Some(name), _) => return Ok(Self::existing(name)),
+            (None, Some(own)) if request.chart.origin.is_none() => return Err(other(own)),
+            (None, _) => {}
+        }
+        let wanted = &origin(request)?.repository;
+        let all = ask(session, session.cluster.list(&crd::gvk("PackageRepository"), None, "")).await;
+        let all = all.map_err(|report| report.hint("name a repository that has the chart with --repository"))?;
+        let live = match own {
+            Some(own) => {
+                let is_own = |it: &&Value| it["metadata"]["name"] == own && is_same_source(&it["spec"], wanted);
+                all.iter().find(is_own).ok_or_else(|| other(own))?
+            }
+            None => match choose_repository(&all, wanted) {
+                Some(live) => live,
+                None => return Self::new(request),
+            },
+        };
+        let mut found = Self::existing(text_of(&live["metadata"]["name"]));
+        let (spec, version) = (offering(&live["spec"], wanted)?, found.version(request)?);
+        let is_listed = ask_if_allowed(session, session.cluster.package_version(&version)).await? != Some(None);
+        if spec != live["spec"] || !is_listed {
+            found.change = Change::Extend { live: live.clone(), spec };
+        }
+        Ok(found)
+    }
+
+    fn version(&self, request: &Request<'_>) -> Result<VersionId, Report> {
+        Ok(VersionId::new(Some(&self.name), &request.manifest.name, &request.manifest.version.to_string())?)
+    }
+
+    /// The object, if it is a new one.
+    pub(super) fn object(&self) -> Option<Value> {
+        let Change::Create { spec } = &self.change else { return None };
+        let gvk = crd::gvk("PackageRepository");
+        Some(json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": self.name}, "spec": spec}))
+    }
+
+    /// What [`Self::object`] does not cover. Neither a login nor an existing repository, which may hold one, is printed.
+    pub(super) fn left_to_do(&self, request: &Request<'_>) -> Option<String> {
+        let (name, namespace) = (&self.name, &request.args.connection.operator_namespace);
+        match &self.change {
+            Change::Extend { live, spec } if live["spec"] != *spec => {
+                Some(format!("also set spec.charts of PackageRepository {name} to {}", spec["charts"]))
+            }
+            _ if self.login.is_some() => {
+                Some(format!("also create Secret {namespace}/{name} with the keys username and password"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Its writes, one line each.
+    pub(super) fn describe(&self, request: &Request<'_>) -> Vec<String> {
+        let (name, namespace) = (&self.name, &request.args.connection.operator_namespace);
+        let login =
+            self.login.iter().map(|(user, _)| format!("store the login of {user} in Secret {namespace}/{name}"));
+        let change = match &self.change {
+            Change::None => None,
+            Change::Create { spec } => {
+                Some(format!("create PackageRepository {name} for {}", text_of(&spec["registry"]["repo"])))
+            }
+            Change::Extend { .. } => {
+                Some(format!("add version {} to PackageRepository {name}", request.manifest.version))
+            }
+        };
+        login.chain(change).collect()
+    }
+
+    /// Writes it, and waits until the catalog has the version: the webhook refuses an Application before that.
+    pub(super) async fn write(&self, session: &Session, request: &Request<'_>) -> Result<(), Report> {
+        let cluster = &session.cluster;
+        let written = match (&self.change, self.object()) {
+            (Change::Extend { live, spec }, _) => {
+                let scan = BTreeMap::from([(SCAN_ANNOTATION.to_owned(), jiff::Timestamp::now().to_string())]);
+                ask(session, cluster.replace_spec(live, spec, &scan)).await?
+            }
+            (_, Some(object)) => {
+                if let Some((username, password)) = &self.login {
+                    let secret = json!({
+                        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": self.name},
+                        "stringData": {"username": username, "password": password},
+                    });
+                    let namespace = &request.args.connection.operator_namespace;
+                    ask(session, cluster.apply_object("barbless-cli", namespace, &secret)).await?;
+                }
+                ask(session, cluster.create_for_user(&object)).await?
+            }
+            _ => return Ok(()),
+        };
+        let (version, deadline) = (self.version(request)?, Instant::now() + SCAN.min(request.timeout()));
+        while Instant::now() < deadline {
+            let live = ask(session, cluster.catalogue_object(Kind::Repository, &self.name)).await?.unwrap_or_default();
+            let Some(published) = ask_if_allowed(session, cluster.package_version(&version)).await? else { break };
+            let published = published.unwrap_or_default();
+            let loaded = list(&published["status"]["conditions"]).iter().find(|it| it["type"] == METADATA_LOADED);
+            let status = &live["status"];
+            let is_scanned =
+                status["observedGeneration"] == written["metadata"]["generation"] && *status != written["status"];
+            let problem = match loaded {
+                Some(loaded) if loaded["status"] == "True" => break,
+                _ if !is_scanned => None,
+                Some(loaded) => Some(loaded),
+                None => list(&status["conditions"]).iter().find(|it| it["status"] == "False"),
+            };
+            if let Some(problem) = problem {
+                return Err(Report::new(text_of(&problem["reason"]), text_of(&problem["message"]))
+                    .at(format!("PackageRepository {}", self.name))
+                    .hint("the operator has to reach the repository; correct or delete the PackageRepository"));
+            }
+            tokio::time::sleep(POLL).await;
+        }
+        Ok(())
+    }
+}

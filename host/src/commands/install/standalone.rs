@@ -1,0 +1,161 @@
+//! Runs the reconciler once in this process, with the user's credentials and an Application that exists only in memory.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::ApplicationStatus;
+use barbless_domain::approval::APPROVE_DELETION;
+use barbless_domain::configuration::Trust;
+use barbless_domain::event::Event;
+use barbless_domain::grant::policy::PodSecurity;
+use barbless_domain::input::ApplicationInput;
+use barbless_domain::install::{background_hooks, outcome};
+use barbless_domain::reason::Code;
+use barbless_domain::requirement::Platform;
+use barbless_engine::bundle::Folder;
+use barbless_engine::process::interrupted;
+use barbless_engine::progress::Notice;
+use barbless_engine::reconciler::{self, Grants, Instance, Purpose, Services};
+use barbless_engine::report::{Exit, Report};
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use super::application::Draft;
+use super::preview::{self, Setup};
+use super::release::{Release, parse};
+use super::{Request, ask, create_namespace, terminal};
+use crate::cli::PodSecurityLevel;
+use crate::commands::debug::Session;
+use crate::local_platform::LocalPlatform;
+use crate::ui::Ui;
+use crate::{local_package, output};
+
+/// Time beyond `--timeout`, in which the reconciler ends an attempt itself and says what it was waiting for.
+const GRACE: Duration = Duration::from_secs(30);
+
+pub(super) fn grants(file: Option<&Path>, level: Option<PodSecurityLevel>) -> Result<Grants, Report> {
+    let level = match level {
+        Some(PodSecurityLevel::Privileged) => PodSecurity::Privileged,
+        Some(PodSecurityLevel::Restricted) => PodSecurity::Restricted,
+        Some(PodSecurityLevel::Baseline) | None => PodSecurity::Baseline,
+    };
+    if file.is_some() { local_package::grants(file) } else { Ok(Grants::Configured(Trust::as_confirmed(level))) }
+}
+
+/// There are no modules without an operator.
+async fn platform(session: &Session) -> Result<LocalPlatform, Report> {
+    Ok(LocalPlatform::complete(Some(Platform::default()), &[], &ask(session, session.cluster.version()).await?))
+}
+
+/// Names the flag for a failure whose own hint is about an Application or the operator's configuration.
+fn with_flag(report: Report) -> Report {
+    let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();
+    match Code::parse(&report.code) {
+        Some(Code::PodSecurityNotGranted) => report.hint("to allow it, add --pod-security privileged"),
+        Some(Code::AwaitingApproval) => report.hint("run the command again to review them"),
+        Some(Code::FieldConflict | Code::AdoptionBlocked | Code::GeneratedValuesLost) => {
+            report.hint(format!("{known}pass annotations with --annotation KEY=VALUE, and settings with -f or --set"))
+        }
+        _ => report,
+    }
+}
+
+/// Installs or upgrades a release.
+pub(super) async fn apply(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    mut draft: Draft,
+) -> Result<Exit, Report> {
+    let Request { args, chart, manifest, .. } = request;
+    let grants = grants(args.grants.as_deref(), args.pod_security)?;
+    let setup = Setup {
+        grants: grants.clone(),
+        purpose: args.grants.is_none().then_some(Purpose::Preview),
+        platform: platform(session).await?,
+        is_standalone: true,
+        cluster: terminal::cluster_name(session, "without an operator"),
+    };
+    let preview =
+        Box::pin(preview::of(session.cluster.client().clone(), request, &draft, setup)).await.map_err(with_flag)?;
+    let skipped = background_hooks(&preview.hooks);
+    if !skipped.is_empty() && !args.skip_background_hooks {
+        let message =
+            format!("these hooks run on schedules or events, which needs an operator: {}", skipped.join(", "));
+        return Err(Report::new(Code::NeedsOperator.as_str(), message)
+            .hint("install the operator, or add --skip-background-hooks"));
+    }
+    terminal::show(request, release, &preview)?;
+    terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
+    if args.dry_run {
+        return terminal::end_dry_run(Some(&preview));
+    }
+    terminal::confirm_apply(request, Some(&preview))?;
+    if let Some(confirmed) = &preview.data_loss {
+        draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
+    }
+    create_namespace(session, request, release).await?;
+    let bundles = Arc::new(Folder::new(&chart.path));
+    let mut instance = preview::instance((&release.id, &manifest.name), bundles, &grants, &preview.permissions);
+    instance.skip_helm_hooks = args.no_hooks;
+    let seen = draft.seen()?;
+    let input = ApplicationInput { options: seen.options(), desired: seen.desired };
+    Box::pin(reconcile(session, instance, draft.object, input, request.timeout())).await?;
+    terminal::succeeded(session, request, release).await
+}
+
+/// Shows progress until the input is reconciled. After a failure, it prints what `why` would.
+pub(super) async fn reconcile(
+    session: &Session,
+    mut instance: Instance,
+    mut application: Value,
+    input: ApplicationInput,
+    timeout: Duration,
+) -> Result<(), Report> {
+    instance.is_standalone = true;
+    let (id, cluster) = (instance.id.clone(), session.cluster.with_local_application(&parse(&application)?));
+    let (_platform, facts) = watch::channel(platform(session).await?.platform);
+    let services = Services::temporary(cluster, preview::sandbox(&instance.grants)?, "barbless", facts);
+    let (mut notices, mut ui) = (services.notices.subscribe(), Ui::new(false));
+    let handle = reconciler::start(Arc::clone(&services), instance);
+    handle.send(Event::Input(Box::new(input))).await;
+    let mut ended = std::pin::pin!(handle.wait_for(|app| outcome(app).is_some()));
+    let mut stopped = std::pin::pin!(interrupted());
+    let mut late = std::pin::pin!(tokio::time::sleep(timeout.saturating_add(GRACE)));
+    let (result, app) = loop {
+        tokio::select! {
+            biased;
+            () = &mut stopped => break (Err(Report::new(Code::Interrupted.as_str(), "stopped by the user")), None),
+            notice = notices.recv() => match notice {
+                // The failure that counts is reported at the end.
+                Ok((_, Notice::Failed { .. })) | Err(_) => {}
+                Ok((_, notice)) => ui.notice(&notice),
+            },
+            app = &mut ended => {
+                let app = app.unwrap_or_else(|| handle.state());
+                let result = outcome(&app).unwrap_or_else(|| Err(Code::InternalError.failure("the reconciler has stopped")));
+                break (result.map_err(|it| with_flag(it.into())), Some(app));
+            }
+            () = &mut late => {
+                let report = Report::new(Code::TimedOut.as_str(), format!("it did not finish within {timeout:?}"));
+                break (Err(report.hint("run the command again with a longer --timeout")), Some(handle.state()));
+            }
+        }
+    };
+    ui.finish();
+    handle.stop();
+    // An attempt that is cut off marks its revision as failed.
+    let _ = tokio::time::timeout(GRACE, handle.ended()).await;
+    if let Some(app) = app.filter(|_| result.is_err()) {
+        let mut status = ApplicationStatus::from(&app.status());
+        // The error that follows has them in full.
+        status.summary.iter_mut().for_each(|it| (it.message, it.tip) = Default::default());
+        status.conditions.clear();
+        application["status"] = json!(status);
+        if let Ok(why) = Box::pin(session.why(&id, &application, true)).await {
+            output::tell(&format!("\n{why}"));
+        }
+    }
+    result
+}

@@ -1,0 +1,174 @@
+//! `barbless uninstall`: deletes the Application, or reconciles its deletion in this process.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::grant::difference::describe;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::input::ApplicationInput;
+use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
+use barbless_domain::release::{HelmHook, HookEvent, data_loss};
+use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_engine::bundle::{Bundles, Folder};
+use barbless_engine::report::{Exit, Report};
+use futures::future::BoxFuture;
+use serde_json::Value;
+
+use super::release::{self, Reconciler, Release};
+use super::{ask, operator, preview, standalone, terminal};
+use crate::cli::Uninstall;
+use crate::commands::debug::Session;
+use crate::source::{self, Resolved};
+use crate::ui::Ui;
+use crate::{local_package, output};
+
+/// Runs the command.
+pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
+    release::check_name(&args.name)?;
+    let session = Session::open(&args.connection).await?;
+    let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
+    let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+    let reconciler = release.reconciler(args.no_operator, false)?;
+    let done = match (&release.application, release.history.last()) {
+        (Some(application), _) => Box::pin(through_operator(&session, args, &release, application)).await,
+        (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
+            Box::pin(in_this_process(&session, args, &release, last)).await
+        }
+        (None, Some(_)) => {
+            Err(Report::new(Code::BadArguments.as_str(), "the release was kept when its Application was deleted")
+                .hint("to delete its objects, add --no-operator"))
+        }
+        (None, None) if release.is_of_helm => {
+            Err(Report::new(Code::ReleaseOfHelm.as_str(), "Helm manages the release").hint("use helm uninstall"))
+        }
+        (None, None) if args.ignore_not_found => Ok(()),
+        (None, None) => Err(release::not_found().hint("check --namespace; barbless list -A lists the releases")),
+    };
+    done.map(|()| Exit::Ok).map_err(|report| report.at(release.to_string()))
+}
+
+/// The hooks of the record that run at an uninstall.
+fn delete_hooks(record: &Record) -> impl Iterator<Item = &ObjectRef> {
+    let runs =
+        |hook: &&HelmHook| hook.events.contains(&HookEvent::PreDelete) || hook.events.contains(&HookEvent::PostDelete);
+    record.hooks.iter().map(|it| &it.hook).filter(runs).map(|it| &it.target)
+}
+
+fn show(session: &Session, args: &Uninstall, release: &Release, reconciler: &str) -> Result<(), Report> {
+    output::print(&format!("uninstall {release}\ncluster: {}\n", terminal::cluster_name(session, reconciler)))?;
+    let (kept, deleted): (Vec<_>, Vec<_>) =
+        Record::inventory_of(&release.history).into_iter().partition(|it| it.keep || it.shared);
+    let (data, others): (Vec<_>, Vec<_>) = deleted.iter().partition(|it| data_loss::holds_data(&it.target.gvk));
+    let hooks = release.history.last().filter(|_| !args.no_hooks).into_iter().flat_map(delete_hooks);
+    terminal::section("Helm hooks", hooks.map(ToString::to_string))?;
+    terminal::section("deleted", others.iter().map(|it| it.target.to_string()))?;
+    terminal::section("kept", kept.iter().map(|it| it.target.to_string()))?;
+    terminal::section("DATA IS DELETED", data.iter().map(|it| it.target.to_string()))
+}
+
+async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
+    if live["spec"]["deletionPolicy"] == "Orphan" {
+        output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
+    } else {
+        show(session, args, release, "through the operator")?;
+    }
+    if args.dry_run {
+        return Ok(());
+    }
+    operator::require_running(session, release).await?;
+    terminal::confirm("Uninstall?", args.yes)?;
+    if args.no_hooks {
+        let skip = BTreeMap::from([(SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())]);
+        ask(session, session.cluster.replace_spec(live, &live["spec"], &skip)).await?;
+    }
+    ask(session, session.cluster.delete_for_user(live)).await?;
+    let mut deleted = live.clone();
+    deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
+    Box::pin(operator::follow(session, release, &deleted, None, args.timeout)).await?;
+    let is_kept = ask(session, session.cluster.release_history(&release.id)).await.is_ok_and(|it| !it.is_empty());
+    output::print(&match is_kept {
+        true => format!("\n{release}: the Application is deleted, and the release stays\n"),
+        false => format!("\n{release} is uninstalled\n"),
+    })
+}
+
+async fn in_this_process(session: &Session, args: &Uninstall, release: &Release, last: &Record) -> Result<(), Report> {
+    let (name, version) = &last.package;
+    let identity = last.identity();
+    let package = Box::pin(package(args, last)).await?;
+    // An operator's record does not say whether its package has delete hooks.
+    let has_own_hooks = identity.as_ref().is_some_and(|it| it.uninstall_needs_package || !it.is_standalone);
+    let has_hooks_outside = delete_hooks(last).any(|it| it.namespace != release.id.namespace());
+    if package.is_none() && !args.no_hooks && (has_own_hooks || has_hooks_outside) {
+        return Err(Report::new(
+            Code::PackageNeeded.as_str(),
+            format!("its delete hooks need the package {name} {version}"),
+        )
+        .hint("pass it with --package CHART, or skip them with --no-hooks"));
+    }
+    let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
+    let permissions = identity.and_then(|it| it.requested_permissions).unwrap_or_default();
+    show(session, args, release, "without an operator")?;
+    if !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some()) {
+        terminal::section("permissions", permissions.iter().map(|it| describe(&release.id, it)))?;
+    }
+    if args.dry_run {
+        return Ok(());
+    }
+    terminal::confirm("Uninstall?", args.yes)?;
+    let bundles: Arc<dyn Bundles> = match &package {
+        Some(package) => Arc::new(Folder::new(&package.path)),
+        None => Arc::new(NoPackage),
+    };
+    let mut application = release::skeleton(release.id.namespace(), &release.name);
+    application["metadata"]["generation"] = 1.into();
+    let desired = Desired {
+        generation: 1,
+        version: version.clone(),
+        // Those of the record.
+        settings: Value::Null,
+        deleting: true,
+        skip_delete_hooks: args.no_hooks,
+        // A package that was given has to load.
+        recorded: Recorded {
+            installed: package.is_some(),
+            version: package.as_ref().map(|_| version.clone()),
+            ..Recorded::default()
+        },
+        ..Desired::default()
+    };
+    let input = ApplicationInput { desired, options: release::parse(&application)?.options() };
+    let instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
+    Box::pin(standalone::reconcile(session, instance, application, input, args.timeout)).await?;
+    output::print(&format!("\n{release} is uninstalled\n"))
+}
+
+/// The package of `--package`, in the installed version.
+async fn package(args: &Uninstall, last: &Record) -> Result<Option<Resolved>, Report> {
+    let (Some(reference), (name, version)) = (&args.package, &last.package) else { return Ok(None) };
+    let mut flags = args.source.clone();
+    flags.version = flags.version.or_else(|| (!reference.exists()).then(|| version.clone()));
+    let package = Box::pin(source::resolve(reference, &flags)).await?;
+    let manifest = local_package::manifest(&package.path)?;
+    if manifest.name != *name || manifest.version.to_string() != *version {
+        let message =
+            format!("--package is {} {}, and the release is of {name} {version}", manifest.name, manifest.version);
+        return Err(Report::new(Code::VersionMismatch.as_str(), message).hint("pass the installed version"));
+    }
+    if !package.is_downloaded() {
+        local_package::build_hooks(&package.path, &Ui::new(true))?;
+    }
+    Ok(Some(package))
+}
+
+/// The reconciler then removes what the release record lists.
+struct NoPackage;
+
+impl Bundles for NoPackage {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async { Err(Code::PackageNotFound.failure("--package is not given")) })
+    }
+}

@@ -1,0 +1,171 @@
+//! `install`, `upgrade` and `uninstall` without an operator. See `docs/guides/install-a-chart.md`.
+
+use barbless_cluster::Cluster;
+use barbless_domain::identity::ObjectRef;
+use serde_json::{Value, json};
+
+use super::{PRIVILEGED, chart, write};
+use crate::cli::text;
+use crate::operator::{Stage, witnessed};
+use crate::target::Target;
+use crate::world::component;
+
+const PASSWORD: &str =
+    "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: '{{ randAlphaNum 24 }}'}}";
+const CLAIM: &str = "{{ if .Values.disk }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+                     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}{{ end }}";
+
+/// Runs a command line in the folder of the stage, checks its exit code, and returns all its output.
+pub(crate) async fn run(stage: &Stage, line: &str, code: i32) -> String {
+    let mut program = stage.program();
+    program.args(line.split_whitespace()).current_dir(stage.path("")).stdin(std::process::Stdio::null());
+    let output = program.env("NO_PROXY", "127.0.0.1").output().await.unwrap();
+    let shown = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{line}: {shown}");
+    shown
+}
+
+/// A development cluster has no CRDs. A real one is shared and has them.
+async fn stage() -> (Stage, &'static str) {
+    let api = Target::start(barbless_devcluster::Config::default()).await;
+    let flags = if api.is_real() { "--no-operator" } else { "" };
+    (Stage { cluster: Cluster::new(api.client()), api, folder: tempfile::tempdir().unwrap() }, flags)
+}
+
+async fn values(stage: &Stage, release: &str) -> Value {
+    let config = stage.config_map(&format!("{release}-config")).await;
+    serde_json::from_str(config["data"]["values"].as_str().unwrap()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chart_is_installed_upgraded_and_uninstalled_with_helms_flags() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    let notes = ("templates/NOTES.txt", "Hello from {{ .Release.Name }}");
+    chart(&stage.path(""), "web", &[("templates/rbac.yaml", PRIVILEGED), ("templates/db.yaml", PASSWORD), notes]);
+    let name = "a-release-name-of-more-than-24-characters";
+    let password = async || stage.object("v1", "Secret", "db").await["data"]["password"].clone();
+    let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": format!("{}-reader", stage.api.namespace())}});
+    let role = async || stage.cluster.get(&ObjectRef::of(&role).unwrap()).await.unwrap();
+
+    let asked = run(&stage, &format!("install {name} web --set a=1,b=2 {flags}"), 2).await;
+    assert!(asked.contains("ClusterRoles of rbac.authorization.k8s.io in the whole cluster (can escalate"), "{asked}");
+    run(&stage, &format!("install {name} web --dry-run {flags}"), 0).await;
+    run(&stage, &format!("upgrade {name} web --yes {flags}"), 5).await;
+    assert_eq!((password().await, role().await), (Value::Null, None));
+
+    let installed = run(&stage, &format!("install {name} web --set a=1,b=2 --yes {flags}"), 0).await;
+    assert!(
+        installed.contains("deployed as revision 1") && installed.contains(&format!("Hello from {name}")),
+        "{installed}"
+    );
+    let first = password().await;
+    assert!(first.is_string() && role().await.is_some());
+    assert_eq!(stage.list("Secret", &format!("owner=helm,name={name},status=deployed")).await.len(), 1);
+    assert!(run(&stage, &format!("install {name} web --yes {flags}"), 1).await.contains("ReleaseExists"));
+
+    for (values_flags, expected) in [
+        ("", json!({"a": 1, "b": 2})),
+        ("--set b=3 --reuse-values", json!({"a": 1, "b": 3})),
+        ("--set c=4", json!({"c": 4})),
+        ("--reset-values", json!({})),
+    ] {
+        run(&stage, &format!("upgrade {name} web --yes {values_flags}"), 0).await;
+        assert_eq!((values(&stage, name).await, password().await), (expected, first.clone()), "{values_flags}");
+    }
+    if !stage.api.is_real() {
+        assert!(run(&stage, "list", 0).await.contains(name));
+    }
+
+    run(&stage, &format!("uninstall {name}"), 2).await;
+    assert_eq!(password().await, first);
+    run(&stage, &format!("uninstall {name} --yes"), 0).await;
+    assert_eq!((stage.list("Secret", "").await, role().await), (Vec::new(), None));
+    run(&stage, &format!("uninstall {name} --yes"), 5).await;
+    run(&stage, &format!("uninstall {name} --yes --ignore-not-found"), 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_policy_holds_and_yes_alone_deletes_no_data() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    let pods = "{{ if .Values.host }}{apiVersion: apps/v1, kind: Deployment, metadata: {name: agent}, spec: {replicas: 0, \
+                selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {hostPID: true, \
+                containers: [{name: c, image: example.com/c}]}}}}{{ end }}";
+    let only_disk = (
+        "templates/config.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: c}, data: {a: '{{ if .Values.show }}{{ .Values.word }}{{ end }}'}}",
+    );
+    chart(&stage.path(""), "web", &[("templates/claim.yaml", CLAIM), ("templates/pods.yaml", pods), only_disk]);
+    let denied = run(&stage, &format!("install web web --set disk=true,host=true --yes {flags}"), 6).await;
+    assert!(denied.contains("--pod-security privileged"), "{denied}");
+    assert_eq!(stage.config_map("c").await, Value::Null);
+    run(&stage, &format!("install web web --set disk=true,host=true --yes --pod-security privileged {flags}"), 0).await;
+    let claim = async || stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].clone();
+    let uid = claim().await;
+
+    let refused = run(&stage, "upgrade web web --set dsik=true --yes", 1).await;
+    assert!(refused.contains("--allow-data-loss") && refused.contains("PersistentVolumeClaim"), "{refused}");
+    assert!(uid.is_string() && claim().await == uid);
+
+    // A value that changes no object is still stored.
+    run(&stage, "upgrade web web --set disk=true --yes", 0).await;
+    run(&stage, "upgrade web web --set word=kept --reuse-values --yes", 0).await;
+    run(&stage, "upgrade web web --set show=true,disk=false --reuse-values --yes --allow-data-loss", 0).await;
+    assert_eq!((stage.config_map("c").await["data"]["a"].clone(), claim().await), (json!("kept"), Value::Null));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hooks_run_in_the_sandbox_and_none_is_skipped_unasked() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    for (path, bytes) in witnessed("shop", "1.0.0", "").iter() {
+        write(&stage.path("shop").join(path), bytes);
+    }
+    run(&stage, &format!("install a shop --yes --skip-background-hooks {flags}"), 0).await;
+    assert_eq!(stage.marks("a").await, [1, 1, 0, 0]);
+    assert!(run(&stage, "uninstall a --yes", 2).await.contains("--package"));
+    stage.shows("a", "word", json!("hello")).await;
+    let uninstalled = run(&stage, "uninstall a --yes --package shop", 0).await;
+    assert!(
+        uninstalled.contains("beforeDeleteHelm hook") && uninstalled.contains("afterDeleteHelm hook"),
+        "{uninstalled}"
+    );
+    stage.shows("a", "word", Value::Null).await;
+
+    let bindings = "configVersion: v1\nkubernetes: [{name: pods, apiVersion: v1, kind: Pod}]";
+    let folder = chart(&stage.path(""), "web", &[("hooks/bindings/greet.yaml", bindings)]);
+    write(&folder.join("hooks/a.wasm"), &component("examples/minimal/hooks/minimal-hooks.wasm"));
+    let refused = run(&stage, &format!("install b web --yes {flags}"), 1).await;
+    assert!(refused.contains("NeedsOperator") && refused.contains("greet"), "{refused}");
+    assert_eq!(stage.config_map("b-config").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    chart(&stage.path("packages"), "web", &[("templates/db.yaml", PASSWORD)]);
+    let _operator = stage.operator(&[]).await;
+    // The operator has its key, and has signed what there was.
+    stage.install("other", "missing", json!({})).await;
+    stage.until("other", "seen", |_| true).await;
+    run(&stage, "install web packages/web --set a=1 --yes --no-operator", 0).await;
+    let secret = async || stage.object("v1", "Secret", "db").await["data"].clone();
+    let password = secret().await;
+
+    stage.install("web", "web", json!({})).await;
+    stage.until("web", "refused", |it| it["status"].to_string().contains("ReleaseNotAdopted")).await;
+    stage.delete("web").await;
+    assert_eq!(secret().await, password);
+
+    let operator = format!("--operator-namespace {}", stage.api.namespace());
+    let adopted =
+        run(&stage, &format!("upgrade web packages/web --take-ownership --repository local --yes {operator}"), 0).await;
+    assert!(adopted.contains("deployed as revision 2"), "{adopted}");
+    stage.change("web", json!({"settings": {"b": 2}})).await;
+    stage.shows("web", "values", json!({"a": 1, "b": 2}).to_string().into()).await;
+    assert_eq!(secret().await, password);
+    stage.delete("web").await;
+    assert_eq!(secret().await, Value::Null);
+}

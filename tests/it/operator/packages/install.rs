@@ -1,0 +1,56 @@
+//! `install`, `upgrade` and `uninstall` through the operator. See `docs/guides/install-a-chart.md`.
+
+use axum::response::IntoResponse as _;
+
+use super::*;
+use crate::chart_server::{ChartServer, LOGIN, archive, entry, index};
+use crate::charts::standalone::run;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_command_writes_the_repository_the_approval_and_the_application() {
+    let denied = || axum::http::StatusCode::UNAUTHORIZED.into_response();
+    let server = ChartServer::start(move |_, login| (login != LOGIN).then(denied)).await;
+    let entries = [("1.0.0", "hello"), ("2.0.0", "newer")].map(|(version, word)| {
+        let (file, archive) = (format!("web-{version}.tgz"), archive(version, word));
+        server.put(&format!("/{file}"), archive.clone());
+        entry(version, &file, &archive)
+    });
+    server.put("/index.yaml", index(&entries));
+    let stage = Stage::new().await;
+    let namespace = stage.api.namespace();
+    stage.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true}]));
+    let (_server, _scanner) = (stage.serve(stage.api.router()).await, scanner(&stage).await);
+    let operator = stage.operator(&[]).await;
+    operator.leads().await;
+    let chart = format!(
+        "a web --repo http://{} --username user --password secret --operator-namespace {namespace}",
+        server.host
+    );
+
+    let printed = run(&stage, &format!("install {chart} --version 1.0.0 --set role=true -o yaml"), 0).await;
+    let kinds = Vec::from_iter(printed.lines().filter_map(|it| it.strip_prefix("kind: ")));
+    assert_eq!(kinds, ["PackageRepository", "ApplicationApproval", "Application"], "{printed}");
+    assert!(printed.contains("ClusterRole") && !printed.contains(": secret"), "{printed}");
+    run(&stage, &format!("install {chart} --version 1.0.0"), 2).await;
+    assert_eq!(stage.object(API, "Application", "a").await, Value::Null);
+
+    run(&stage, &format!("install {chart} --version 1.0.0 --yes"), 0).await;
+    assert_eq!(stage.config_map("a-config").await["data"], json!({"version": "1.0.0", "word": "hello"}));
+    let upgraded = run(&stage, &format!("upgrade {chart} --set role=true --yes"), 0).await;
+    assert!(upgraded.contains("ClusterRoles") && upgraded.contains("deployed as revision 2"), "{upgraded}");
+    assert_eq!(stage.config_map("a-config").await["data"], json!({"version": "2.0.0", "word": "newer"}));
+    let application = stage.object(API, "Application", "a").await;
+    let name = application["spec"]["packageRepositoryName"].as_str().unwrap();
+    let repository = stage.cluster.catalogue_object(Kind::Repository, name).await.unwrap().unwrap();
+    assert_eq!(repository["spec"]["charts"], json!([{"name": "web", "versions": "1.0.0 || 2.0.0"}]));
+    assert_eq!(repository["spec"]["registry"]["password"], Value::Null);
+
+    run(&stage, &format!("uninstall a --yes --operator-namespace {namespace}"), 0).await;
+    assert_eq!(
+        (stage.object(API, "Application", "a").await, stage.config_map("a-config").await),
+        (Value::Null, Value::Null)
+    );
+    stage.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
+    until(&stage, Kind::Repository, name, Value::is_null).await;
+    operator.stop().await;
+}
