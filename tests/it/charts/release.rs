@@ -60,6 +60,27 @@ async fn a_release_name_belongs_to_one_application() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_passwords_that_a_kept_pvc_needs_stay_with_their_application() {
+    let stage = Stage::new().await;
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let claim = object("v1", "PersistentVolumeClaim", "data").set("/spec", spec).resource_policy("keep");
+    let login = secret("login").set("/stringData", json!({"password": "{{ randAlpha 9 }}"}));
+    publish(&stage, &[("templates/a.yaml", &documents(&[claim, login]))]);
+    let _operator = stage.operator(&[]).await;
+    let install = async || {
+        create(&stage, "first", json!({"name": "shared", "wait": false})).await;
+        stage.until("first", "applied", |it| it["status"]["lastAppliedConfiguration"].is_object()).await;
+        stage.object("v1", "Secret", "login").await["data"]["password"].as_str().unwrap().to_owned()
+    };
+    let password = install().await;
+    stage.delete("first").await;
+    create(&stage, "shared", json!({})).await;
+    stage.fails_with("shared", "ReleaseOfApplication").await;
+    stage.delete("shared").await;
+    assert_eq!(install().await, password);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn naming_a_release_of_helm_does_not_adopt_it() {
     let stage = Stage::new().await;
     publish(&stage, &[]);

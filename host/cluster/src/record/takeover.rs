@@ -132,7 +132,7 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer, or other writers win each of several races.
     pub(crate) async fn adopt_hooks(&self, plan: &Plan, from: &[&str], manager: &str) -> Result<(), Error> {
-        let hooks = plan.all_hooks();
+        let hooks = plan.managed_hooks();
         if hooks.is_empty() {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 //! ended, whatever happens.
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
 use tokio::sync::{mpsc, oneshot};
@@ -212,7 +213,7 @@ impl Cluster {
         let from = Vec::from_iter(managers.iter().map(String::as_str));
         // The objects come last: after an interruption, only they can show who the managers were.
         self.adopt_hooks(plan, &from, manager).await?;
-        for object in plan.definitions.iter().chain(&plan.objects) {
+        for object in plan.definitions.iter().filter(|it| !is_create_only(&it.object)).chain(&plan.objects) {
             match self.adopt_fields(&object.target, &from, manager).await {
                 Ok(_) | Err(crate::error::Error::KindNotServed { .. }) => {}
                 Err(error) => return Err(error),

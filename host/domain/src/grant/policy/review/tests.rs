@@ -363,7 +363,6 @@ fn an_object_that_is_never_created_reserves_no_name() {
         (json!({"helm.sh/hook": "test"}), DENIED),
         (json!({"werf.io/deploy-on": "pre-delete"}), DENIED),
         (json!({"werf.io/resource-policy": "skip-create"}), DENIED),
-        (json!({crate::release::spec::CRD_POLICY_ANNOTATION: "Create"}), DENIED),
     ] {
         let secret = with(object("v1", "Secret", "s", Value::Null), "metadata annotations", annotations);
         let (mut site, objects) = (Site::new(&[]), [mounting.clone(), secret]);
@@ -371,6 +370,9 @@ fn an_object_that_is_never_created_reserves_no_name() {
         site.inherit(&objects, &[]);
         assert_ne!(site.render(&objects), DENIED, "{objects:?}");
     }
+    let from_crds = json!({crate::release::spec::CRD_POLICY_ANNOTATION: "Create"});
+    let secret = with(object("v1", "Secret", "s", Value::Null), "metadata annotations", from_crds);
+    assert_eq!(Site::new(&[]).render(&[mounting.clone(), secret]), DENIED);
     let tests = [mounting, object("v1", "Secret", "s", Value::Null)];
     let tests = tests.map(|it| with(it, "metadata annotations", json!({"helm.sh/hook": "test"})));
     assert_eq!(Site::new(&[]).render(&tests), "");
