@@ -103,8 +103,7 @@ def agree(expression: str, helm: dict, ours: dict) -> bool:
     """Errors need not have the same words. The other exceptions are in docs/authoring/templates.md."""
     is_table = ".other.Values" in expression or ".Values.Table" in expression
     if "error" in helm:
-        is_values = is_table or ".Template" in expression
-        is_lenient = expression.startswith('merge (dict "a" (') or (is_values and expression.startswith("dig "))
+        is_lenient = expression.startswith('merge (dict "a" (') or (is_table and expression.startswith("dig "))
         return is_lenient or "error" in ours
     if "error" in ours:
         return False

@@ -4,7 +4,11 @@
 //! `int`, `int64` and `float64` is kept, because printing and comparison show it. Values are freed without recursion, so
 //! that a template which nests a list a million times cannot overflow the stack.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+};
 
 use crate::{object::Object, string::ByteString};
 
@@ -72,6 +76,8 @@ impl MapKind {
 
 pub(crate) struct Map {
     pub(crate) kind: MapKind,
+    /// Whether `set`, `unset` or `merge` has returned it. In Go, they return `.Values` as a plain map.
+    pub(crate) is_converted: Cell<bool>,
     pub(crate) entries: RefCell<BTreeMap<ByteString, Value>>,
 }
 
@@ -169,7 +175,7 @@ impl Value {
     }
 
     pub(crate) fn map_of(kind: MapKind, entries: BTreeMap<ByteString, Self>) -> Self {
-        Self::Map(Rc::new(Map { kind, entries: RefCell::new(entries) }))
+        Self::Map(Rc::new(Map { kind, is_converted: Cell::new(false), entries: RefCell::new(entries) }))
     }
 
     pub(crate) fn object(object: Object) -> Self {

@@ -1,6 +1,10 @@
 //! Maps, defaults and types. `set`, `unset` and the merge family change the map that they are given.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+};
 
 use super::{Answer, Call, Entry, any, bytes, s, string};
 use crate::{
@@ -18,7 +22,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
         if let Some(map) = map(args, 0) {
             map.remove(bytes(args, 1));
         }
-        Ok(any(args, 0).clone())
+        Ok(converted(args))
     }),
     ("hasKey", "ms", |_, args| Ok(Value::Bool(map(args, 0).is_some_and(|map| map.contains(bytes(args, 1)))))),
     ("keys", "*m", |call, args| {
@@ -70,6 +74,14 @@ fn map(args: &[Value], i: usize) -> Option<&Rc<Map>> {
     if let Some(Value::Map(map)) = args.get(i) { Some(map) } else { None }
 }
 
+/// The first argument as the result of a function that changes it.
+fn converted(args: &[Value]) -> Value {
+    if let Some(map) = map(args, 0) {
+        map.is_converted.set(true);
+    }
+    any(args, 0).clone()
+}
+
 /// sprig's idea of empty: like falsehood, but structs are never empty.
 pub(super) fn is_empty(value: &Value) -> bool {
     !value.truth()
@@ -98,7 +110,7 @@ fn set(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
         call.run.changed(map);
     }
     map.set(string(args, 1), any(args, 2).clone());
-    Ok(any(args, 0).clone())
+    Ok(converted(args))
 }
 
 fn filtered(call: &mut Call<'_, '_>, args: &[Value], keep: impl Fn(&ByteString) -> bool) -> Answer {
@@ -122,8 +134,7 @@ fn dig(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
             )));
         };
         let map = match &current {
-            // Helm rejects `.Values` here, but not the same map as `set` or `merge` return it.
-            Value::Map(map) if !map.kind.holds_strings() => map,
+            Value::Map(map) if map.is_converted.get() || current.type_name() == "map[string]interface {}" => map,
             _ => {
                 return Err(Fault::message(format!(
                     "interface conversion: interface {{}} is {}, not map[string]interface {{}}",
@@ -142,9 +153,9 @@ fn dig(_: &mut Call<'_, '_>, args: &[Value]) -> Answer {
 fn merge_all(call: &mut Call<'_, '_>, args: &[Value], overwrite: bool) -> Answer {
     let made;
     let (target, answer) = match map(args, 0) {
-        Some(map) => (map, any(args, 0).clone()),
+        Some(map) => (map, converted(args)),
         None => {
-            made = Rc::new(Map { kind: MapKind::Any, entries: RefCell::default() });
+            made = Rc::new(Map { kind: MapKind::Any, is_converted: Cell::new(false), entries: RefCell::default() });
             (&made, Value::Map(made.clone()))
         }
     };

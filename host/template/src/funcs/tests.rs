@@ -38,6 +38,7 @@ fn answers_of_helm_that_the_differential_test_found() {
         (r#"slice .Capabilities.APIVersions 0 2 | sortAlpha | join ",""#, "admissionregistration.k8s.io/v1,v1"),
         (r#"(slice .Capabilities.APIVersions 0 1).Has "apps/v1""#, "false"),
         (r#".Files.Glob "conf/*" | printf "%s""#, "map[conf/a.txt:A]"),
+        (r#"dig "n" 0 (mergeOverwrite (deepCopy .Values) (dict "n" 4))"#, "4"),
         ("int64 1e20", "-9223372036854775808"),
         (
             r#"printf "%x|%X|%.3x|%.0x|%x" 1.5 0.1 0.1 1.99 0.0"#,
