@@ -30,13 +30,11 @@ pub(crate) struct Resolved {
     pub(crate) path: PathBuf,
     /// How an operator can get the same package. `None` for a local one, the URL of an archive, a digest that no
     /// version's tag points to, and a chart whose `Chart.yaml` has another name or version than its repository says.
-    #[allow(dead_code, reason = "only `install` reads it")]
     pub(crate) origin: Option<Origin>,
     folder: Option<TempDir>,
 }
 
 /// The repository that a package was downloaded from.
-#[allow(dead_code, reason = "only `install` reads it")]
 pub(crate) struct Origin {
     /// `spec.packageName` of an Application.
     pub(crate) package_name: String,
