@@ -143,7 +143,9 @@ impl<'a> Progress<'a> {
         let is_applying = reason("Reconciling", "True")
             .is_some_and(|it| it == "Pending" || it == Code::SettingsChanged || it == Code::ApplyingManifests);
         let is_updating = reason(Code::UpdateInstalled.as_str(), "False").is_some();
-        if reason(configured, "True").is_some() && !is_applying && !is_updating {
+        let is_waiting = reason(Code::DependenciesReady.as_str(), "False")
+            .is_some_and(|it| [reason("Reconciling", "True"), reason("Stalled", "True")].contains(&Some(it)));
+        if reason(configured, "True").is_some() && !is_applying && !is_updating && !is_waiting {
             return Self::Applied;
         }
         // A retry shows the failure of the attempt before it.

@@ -123,13 +123,6 @@ fn check_flags(args: &Install, reconciler: Reconciler) -> Result<(), Report> {
     }
 }
 
-async fn create_namespace(session: &Session, request: &Request<'_>, release: &Release) -> Result<(), Report> {
-    if !request.args.create_namespace {
-        return Ok(());
-    }
-    ask(session, session.cluster.ensure_namespace(release.id.namespace())).await
-}
-
 /// Sends a request within `--request-timeout`.
 async fn ask<T>(
     session: &Session,

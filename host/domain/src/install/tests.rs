@@ -45,12 +45,15 @@ fn only_the_status_of_the_current_generation_counts() {
         json!({"metadata": {"generation": 2}, "status": {"observedGeneration": observed, "conditions": Vec::from_iter(conditions)}})
     };
     let (applied, failed) = (["ConfigurationApplied", "True", ""], ["Stalled", "True", "HookFailed"]);
+    let unready = ["DependenciesReady", "False", "DependencyNotReady"];
     for (observed, conditions, expected) in [
         (1, &[applied][..], Progress::Working),
         (1, &[failed], Progress::Working),
         (2, &[applied], Progress::Applied),
         (2, &[applied, ["Reconciling", "True", "ApplyingManifests"]], Progress::Working),
         (2, &[applied, ["Stalled", "True", "Degraded"]], Progress::Applied),
+        (2, &[applied, unready, ["Reconciling", "True", "DependencyNotReady"]], Progress::Working),
+        (2, &[applied, unready], Progress::Applied),
         (2, &[failed], Progress::Stalled("HookFailed")),
         (2, &[["ConfigurationApplied", "False", "RolledBack"]], Progress::Stalled("RolledBack")),
     ] {

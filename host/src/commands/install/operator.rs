@@ -19,9 +19,9 @@ use tokio::time::Instant;
 
 use super::application::Draft;
 use super::preview::{self, Preview, Setup};
-use super::release::Release;
+use super::release::{Release, create_namespace};
 use super::repository::Repository;
-use super::{Request, ask, ask_if_allowed, create_namespace, terminal};
+use super::{Request, ask, ask_if_allowed, terminal};
 use crate::commands::debug::Session;
 use crate::local_platform::LocalPlatform;
 use crate::output;
@@ -93,7 +93,7 @@ pub(super) async fn apply(
     require_running(session, release).await?;
     terminal::confirm_apply(request, preview.as_ref())?;
 
-    create_namespace(session, request, release).await?;
+    create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
     if let Some(permissions) = &permissions
         && ask_if_allowed(session, session.cluster.approve(&ApprovalRequest { permissions, ..unapproved }))

@@ -11,6 +11,7 @@ use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
 use super::{ask, ask_if_allowed};
+use crate::cli::Install;
 use crate::commands::debug::Session;
 
 /// Who applies a release.
@@ -135,13 +136,33 @@ pub(super) fn not_found() -> Report {
     Report::new(Code::NoRelease.as_str(), "there is no such release").exit(Exit::NotFound)
 }
 
-/// Passes if the user may not read namespaces.
-pub(super) async fn require_namespace(session: &Session, name: &str) -> Result<(), Report> {
+/// `None` if the user may not read namespaces.
+async fn has_namespace(session: &Session, name: &str) -> Result<Option<bool>, Report> {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
     let target = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
-    match ask_if_allowed(session, session.cluster.get(&target)).await? {
-        Some(None) => Err(Report::new(Code::NotFound.as_str(), format!("there is no namespace '{name}'"))
+    Ok(ask_if_allowed(session, session.cluster.get(&target)).await?.map(|it| it.is_some()))
+}
+
+pub(super) async fn require_namespace(session: &Session, name: &str) -> Result<(), Report> {
+    match has_namespace(session, name).await? {
+        Some(false) => Err(Report::new(Code::NotFound.as_str(), format!("there is no namespace '{name}'"))
             .hint("check --namespace, or add --create-namespace")),
         _ => Ok(()),
     }
+}
+
+/// Creates the namespace as Helm does, if the flag asks for it.
+pub(super) async fn create_namespace(session: &Session, args: &Install, release: &Release) -> Result<(), Report> {
+    let name = release.id.namespace();
+    if !args.create_namespace || has_namespace(session, name).await? == Some(true) {
+        return Ok(());
+    }
+    let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"name": name}}});
+    let create = async {
+        match session.cluster.create_for_user(&object).await {
+            Err(error) if error.code() == Some(409) => Ok(()),
+            created => created.map(drop),
+        }
+    };
+    ask(session, create).await
 }

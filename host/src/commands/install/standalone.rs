@@ -23,8 +23,8 @@ use tokio::sync::watch;
 
 use super::application::Draft;
 use super::preview::{self, Setup};
-use super::release::{Release, parse};
-use super::{Request, ask, create_namespace, terminal};
+use super::release::{Release, create_namespace, parse};
+use super::{Request, ask, terminal};
 use crate::cli::PodSecurityLevel;
 use crate::commands::debug::Session;
 use crate::local_platform::LocalPlatform;
@@ -95,7 +95,7 @@ pub(super) async fn apply(
     if let Some(confirmed) = &preview.data_loss {
         draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
     }
-    create_namespace(session, request, release).await?;
+    create_namespace(session, request.args, release).await?;
     let bundles = Arc::new(Folder::new(&chart.path));
     let mut instance = preview::instance((&release.id, &manifest.name), bundles, &grants, &preview.permissions);
     instance.skip_helm_hooks = args.no_hooks;
