@@ -1,9 +1,11 @@
 """Installs and upgrades charts with Helm and with Barbless, and compares the live objects after each step.
 
-Each line of LIST is: NAME OLD_ARCHIVE NEW_ARCHIVE ORIGIN [requires=NAME] [FLAG...]
-Archives are relative to LIST. ORIGIN is only printed. Both programs get the flags. `requires` names another line,
-whose chart Helm installs first. Exits with 1 if a chart that Helm installs differs. Snapshots and errors are cached
-by archives, flags and program; delete a chart's files in the cache to repeat it.
+Each line of LIST is: NAME OLD_ARCHIVE NEW_ARCHIVE ORIGIN [requires=NAME] [barbless:FLAG...] [FLAG...]
+Archives are relative to LIST. ORIGIN is only printed. Both programs get the flags that have no prefix. `requires`
+names another line, whose chart Helm installs first.
+
+Exits with 1 if a chart that Helm installs differs. Snapshots and errors are cached by archives, flags and
+program; delete a chart's files in the cache to repeat it.
 """
 
 import argparse
@@ -30,6 +32,7 @@ from differences import RandomFields, differences
 STEPS = ("install", "upgrade")
 COMMAND_SECONDS = 300
 REQUIRES = "requires="
+BARBLESS_ONLY = "barbless:"
 
 
 @dataclass(frozen=True)
@@ -38,6 +41,7 @@ class Chart:
     archives: dict[str, Path]
     origin: str
     flags: list[str]
+    barbless_flags: list[str]
     requires: list[str]
 
 
@@ -51,9 +55,10 @@ def read_list(path: Path) -> dict[str, Chart]:
             sys.exit(f"{path}:{number}: expected a name, two archives and an origin")
         name, old, new, origin, *rest = words
         archives = {"install": (path.parent / old).resolve(), "upgrade": (path.parent / new).resolve()}
-        flags = [word for word in rest if not word.startswith(REQUIRES)]
+        flags = [word for word in rest if not word.startswith((REQUIRES, BARBLESS_ONLY))]
+        barbless_flags = [word.removeprefix(BARBLESS_ONLY) for word in rest if word.startswith(BARBLESS_ONLY)]
         requires = [word.removeprefix(REQUIRES) for word in rest if word.startswith(REQUIRES)]
-        charts[name] = Chart(name, archives, origin, flags, requires)
+        charts[name] = Chart(name, archives, origin, flags, barbless_flags, requires)
     for chart in charts.values():
         missing = [str(archive) for archive in chart.archives.values() if not archive.is_file()]
         if missing := missing + [name for name in chart.requires if name not in charts]:
@@ -112,7 +117,8 @@ class Comparison:
         return self.cached(chart, "helm", self.helm_version, lambda: self.record(chart, ["nice", "helm"], chart.flags))
 
     def by_barbless(self, chart: Chart, program: Path, version: str) -> Object:
-        flags = ["--yes", "--wait=false", *chart.flags]
+        flags = ["--yes", "--wait=false", *chart.flags, *chart.barbless_flags]
+        version = " ".join([version, *chart.barbless_flags])
         return self.cached(chart, "barbless", version, lambda: self.record(chart, [str(program)], flags))
 
     def render_twice(self, chart: Chart, step: str) -> Object:
