@@ -67,10 +67,10 @@ pub struct Install {
     /// With --yes, also confirm the deletion of PVCs, Namespaces and CRDs.
     #[arg(long)]
     pub allow_data_loss: bool,
-    /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db; may be repeated.
+    /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db.
     #[arg(long, value_name = "KEY=VALUE", value_parser = annotation)]
     pub annotation: Vec<(String, String)>,
-    /// Apply only while this Application is ready; may be repeated.
+    /// Apply only while this Application is ready.
     #[arg(long, value_name = "[NAMESPACE/]NAME", help_heading = WITH_OPERATOR)]
     pub depends_on: Vec<String>,
     /// Use this PackageRepository, or `local`, and do not change it. It must offer the same package as CHART.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
+use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
 use barbless_operator::inspect_api::errors::refusal;
 use serde_json::Value;
@@ -34,6 +35,9 @@ struct Request<'a> {
     args: &'a Install,
     chart: Resolved,
     manifest: Manifest,
+    /// Whether it is a chart without `package.yaml`, which declares no permissions.
+    is_bare: bool,
+    has_hooks: bool,
     /// The merged value flags.
     values: Value,
     /// Whether they are merged into the values of the release.
@@ -50,7 +54,9 @@ impl<'a> Request<'a> {
         if !chart.is_downloaded() {
             local_package::build_hooks(&chart.path, &Ui::new(true))?;
         }
-        Ok(Self { args, chart, manifest, values, reuses_values })
+        let files = read_package(&chart.path)?;
+        let (is_bare, has_hooks) = (files.is_bare_chart(), files.has_components());
+        Ok(Self { args, chart, manifest, is_bare, has_hooks, values, reuses_values })
     }
 
     fn timeout(&self) -> Duration {

@@ -20,6 +20,13 @@ impl PackageSource {
         self.get(CHART).is_some() && self.manifest_file().is_none()
     }
 
+    /// Internal. Whether it has hooks of its own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_components(&self) -> bool {
+        self.iter().any(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm"))
+    }
+
     /// Whether `Chart.yaml` names the package: there is no manifest, or a `package.yaml` without `name`.
     #[must_use]
     pub fn is_chart(&self) -> bool {

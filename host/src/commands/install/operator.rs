@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::catalogue::LOCAL;
+use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ObjectRef;
@@ -63,7 +64,7 @@ pub(super) async fn apply(
     }
     let preview = match Box::pin(preview(session, request, &draft)).await {
         Ok(preview) => Some(preview),
-        Err(report) if operator_may_succeed(&report, &draft) => {
+        Err(report) if operator_may_succeed(request, &report, &draft) => {
             output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
             None
         }
@@ -77,7 +78,12 @@ pub(super) async fn apply(
             terminal::show(request, release, preview)?;
             to_approve(session, request, ApprovalRequest { permissions: &preview.permissions, ..unapproved }).await?
         }
-        None => None,
+        None if request.is_bare => None,
+        None => {
+            let permissions = &request.manifest.permissions;
+            terminal::show_permissions(release, permissions)?;
+            to_approve(session, request, ApprovalRequest { permissions, ..unapproved }).await?
+        }
     };
     let approval =
         permissions.iter().map(|_| format!("approve these permissions for {package} in {}", release.id.namespace()));
@@ -108,12 +114,14 @@ pub(super) async fn apply(
     terminal::succeeded(session, request, release).await
 }
 
-/// The operator has permissions of its own, and waits for the dependencies that bring a kind.
-fn operator_may_succeed(report: &Report, draft: &Draft) -> bool {
+/// The operator has RBAC permissions and a grant of its own, and waits for the dependencies that bring a kind. A hook can fail
+/// in any way for lack of that grant.
+fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -> bool {
     match Code::parse(&report.code) {
         Some(Code::Forbidden | Code::ClusterReadForbidden | Code::RbacMissing) => true,
         Some(Code::KindNotServed) => !draft.object["spec"]["dependsOn"].is_null(),
-        _ => false,
+        Some(Code::SettingsInvalid | Code::ValuesInvalid) => false,
+        _ => request.has_hooks || (report.exit == Exit::Denied && !request.is_bare),
     }
 }
 
@@ -124,8 +132,7 @@ async fn to_approve(
     needed: ApprovalRequest<'_>,
 ) -> Result<Option<Vec<Permission>>, Report> {
     let Some(approvals) = ask_if_allowed(session, session.cluster.approvals()).await? else { return Ok(None) };
-    let is_bare = barbless_engine::bundle::platform::read_package(&request.chart.path)?.is_bare_chart();
-    let permissions = if is_bare { needed.with_widest(&approvals) } else { needed.permissions.to_vec() };
+    let permissions = if request.is_bare { needed.with_widest(&approvals) } else { needed.permissions.to_vec() };
     let is_new = ApprovalRequest { permissions: &permissions, ..needed }.changes(&approvals).is_some();
     Ok(is_new.then_some(permissions))
 }
@@ -190,7 +197,7 @@ pub(super) async fn follow(
         } else if let Progress::Stalled(reason) = progress
             && standing.1.elapsed() >= SETTLED
         {
-            let report = Report::from(barbless_domain::event::Failure::new(reason, "the operator cannot go on"));
+            let report = Report::from(Failure::new(reason, "the operator cannot go on"));
             break (live.clone(), report.hint(hint(reason)));
         } else if begun.elapsed() >= timeout {
             let report = Report::new(Code::TimedOut.as_str(), format!("it did not finish within {timeout:?}"));

@@ -76,8 +76,7 @@ pub(super) async fn of(
     let cluster = cluster.with_record_source(seen.options().take_over_from.as_deref());
     let bundles: Arc<dyn Bundles> = Arc::new(Folder::new(&chart.path));
     let mut instance = instance((&seen.id, &manifest.name), Arc::clone(&bundles), &setup.grants, &manifest.permissions);
-    let is_bare = barbless_engine::bundle::platform::read_package(&chart.path)?.is_bare_chart();
-    instance.auto_grant = setup.purpose.filter(|_| is_bare).map(AutoGrant::new);
+    instance.auto_grant = setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new);
     instance.is_standalone = setup.is_standalone;
     let mut input = ApplicationInput { options: seen.options(), desired: seen.desired };
     let (desired, sources) = (&mut input.desired, seen.application.spec.settings_sources());
@@ -112,6 +111,6 @@ pub(super) async fn of(
         let exit = if problem.denied { Exit::Denied } else { Exit::Failed };
         return Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) });
     }
-    let permissions = if is_bare { run.granted } else { manifest.permissions.clone() };
+    let permissions = if request.is_bare { run.granted } else { manifest.permissions.clone() };
     Ok(Preview { plan, permissions, hooks: run.hooks, data_loss: run.pending_deletion })
 }

@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 
+use barbless_domain::grant::Permission;
 use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
@@ -30,8 +31,12 @@ pub(super) fn show(request: &Request<'_>, release: &Release, preview: &Preview) 
         new.for_each(|it| (it.difference, it.notes) = Default::default());
     }
     output::print(&plan::text::print(&plan, coloured()))?;
-    section("permissions", preview.permissions.iter().map(|it| describe(&release.id, it)))?;
+    show_permissions(release, &preview.permissions)?;
     section("DATA IS DELETED", preview.data_loss.iter().flat_map(|it| it.objects.clone()))
+}
+
+pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) -> Result<(), Report> {
+    section("permissions", permissions.iter().map(|it| describe(&release.id, it)))
 }
 
 /// The exit code of `--dry-run`.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::event::{Desired, Failure, Recorded};
-use barbless_domain::grant::difference::describe;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::ApplicationInput;
 use barbless_domain::package::PackageSource;
@@ -113,7 +112,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     let permissions = identity.and_then(|it| it.requested_permissions).unwrap_or_default();
     show(session, args, release, "without an operator")?;
     if !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some()) {
-        terminal::section("permissions", permissions.iter().map(|it| describe(&release.id, it)))?;
+        terminal::show_permissions(release, &permissions)?;
     }
     if args.dry_run {
         return Ok(());

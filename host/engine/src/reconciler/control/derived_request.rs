@@ -32,7 +32,7 @@ async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
     let (repository, approvals) = approvals::approvals(&env.instance).await.ok()??;
     let source = env.instance.bundles.fetch(&intent.desired.version).await.ok()?;
     // Hooks never run before their approval.
-    if !source.is_bare_chart() || source.iter().any(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm")) {
+    if !source.is_bare_chart() || source.has_components() {
         return None;
     }
     let manifest = source.manifest().ok()?;
