@@ -30,7 +30,7 @@ const OTHER_WORDS: &[&str] = &[
      Timeout TooManyRequests ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
     // Kinds, condition types and phases of Barbless.
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
-     OperatorConfiguration Accepted Configured Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
+     OperatorConfiguration Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Tasks, their steps and their states, as the queues show them.

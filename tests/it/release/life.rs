@@ -182,15 +182,14 @@ async fn o25_a_field_that_somebody_else_has_too_stays() {
     assert_eq!(site.get(&config_map("x")).await.unwrap()["data"], json!({"shared": "1"}));
 }
 
-/// Ours: what is null is not set, as nelm has it; Helm sends the null.
+/// As in Helm.
 #[tokio::test]
-async fn o26_null_is_not_set() {
+async fn o26_null_in_a_map_of_strings_is_empty() {
     let site = Site::new().await;
     let chart = chart().put("a.yaml", [config_map_with("a", json!({"x": null, "y": "1"}))]);
     site.install(&chart).await.unwrap();
     let live = site.get(&config_map("a")).await.unwrap();
-    assert_eq!(live["data"], json!({"y": "1"}));
-    assert!(!live["metadata"]["managedFields"].to_string().contains("f:x"), "nobody claims it");
+    assert_eq!(live["data"], json!({"x": "", "y": "1"}));
 }
 
 /// Ours (as nelm): a Job that cannot be changed is made anew; other objects say what cannot be changed.
