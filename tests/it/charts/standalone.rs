@@ -41,7 +41,10 @@ async fn values(stage: &Stage, release: &str) -> Value {
 async fn a_chart_is_installed_upgraded_and_uninstalled_with_helms_flags() {
     let (stage, flags) = stage().await;
     let _server = stage.serve(stage.api.router()).await;
-    let notes = ("templates/NOTES.txt", "Hello from {{ .Release.Name }}");
+    let notes = (
+        "templates/NOTES.txt",
+        r#"{{ if not (lookup "v1" "Secret" .Release.Namespace "no name") }}Hello from {{ .Release.Name }}{{ end }}"#,
+    );
     chart(&stage.path(""), "web", &[("templates/rbac.yaml", PRIVILEGED), ("templates/db.yaml", PASSWORD), notes]);
     let name = "a-release-name-of-more-than-24-characters";
     let password = async || stage.object("v1", "Secret", "db").await["data"]["password"].clone();

@@ -96,6 +96,10 @@ impl ClusterLookup {
             }
             named => named,
         };
+        // Charts build such names by mistake. In Helm they find nothing, and only a name that is no path segment fails.
+        if name.contains(char::is_whitespace) && !name.contains(['/', '%']) {
+            return Ok(json!({}));
+        }
         let wanted = (!name.is_empty()).then_some(name);
         let request = Request::Read { gvk, namespace, name: wanted, scope: resource.scope };
         let missing = MissingPermission::of_request(&self.application, &self.grant, request, "lookup");
