@@ -26,10 +26,10 @@ pub fn application_name(release: &str) -> String {
     }
 }
 
-/// The name of a new PackageRepository with this spec. Each chart gets its own, so that files in Git do not collide.
+/// The name of a new PackageRepository with this spec. Each application gets its own, so that files in Git do not collide.
 #[must_use]
-pub fn repository_name(package: &str, spec: &Value) -> String {
-    with_hash(package, address(spec), 48)
+pub fn repository_name(application: &ApplicationId, package: &str, spec: &Value) -> String {
+    with_hash(package, &format!("{application} {}", address(spec)), 48)
 }
 
 fn with_hash(name: &str, hashed: &str, length: usize) -> String {

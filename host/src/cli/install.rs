@@ -112,7 +112,7 @@ pub struct Upgrade {
     /// Keep the values of the release, and merge the value flags into them. This is the default without value flags.
     #[arg(long, alias = "reset-then-reuse-values")]
     pub reuse_values: bool,
-    /// Drop the values of the release. This is the default with value flags.
+    /// Drop the values of the release, except those that it was adopted with. This is the default with value flags.
     #[arg(long, conflicts_with = "reuse_values")]
     pub reset_values: bool,
     /// The flags of `install`.

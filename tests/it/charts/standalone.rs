@@ -148,12 +148,12 @@ async fn hooks_run_in_the_sandbox_and_none_is_skipped_unasked() {
 async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
     let stage = Stage::new().await;
     let _server = stage.serve(stage.api.router()).await;
-    chart(&stage.path("packages"), "web", &[("templates/db.yaml", PASSWORD)]);
+    chart(&stage.path("packages"), "web", &[("templates/db.yaml", PASSWORD), ("templates/claim.yaml", CLAIM)]);
     let _operator = stage.operator(&[]).await;
     // The operator has its key, and has signed what there was.
     stage.install("other", "missing", json!({})).await;
     stage.until("other", "seen", |_| true).await;
-    run(&stage, "install web packages/web --set a=1 --yes --no-operator", 0).await;
+    run(&stage, "install web packages/web --set disk=true --yes --no-operator", 0).await;
     let secret = async || stage.object("v1", "Secret", "db").await["data"].clone();
     let password = secret().await;
 
@@ -167,8 +167,29 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
         run(&stage, &format!("upgrade web packages/web --take-ownership --repository local --yes {operator}"), 0).await;
     assert!(adopted.contains("deployed as revision 2"), "{adopted}");
     stage.change("web", json!({"settings": {"b": 2}})).await;
-    stage.shows("web", "values", json!({"a": 1, "b": 2}).to_string().into()).await;
+    stage.shows("web", "values", json!({"b": 2, "disk": true}).to_string().into()).await;
     assert_eq!(secret().await, password);
     stage.delete("web").await;
     assert_eq!(secret().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    chart(&stage.path(""), "web", &[("templates/db.yaml", PASSWORD)]);
+    let password = async || stage.object("v1", "Secret", "db").await["data"]["password"].clone();
+    run(&stage, &format!("install web web --yes {flags}"), 0).await;
+    let first = password().await;
+    let mut helm = tokio::process::Command::new("helm");
+    helm.args(["upgrade", "web", "./web", "--force-conflicts", "--disable-openapi-validation", "--set", "a=1"]);
+    let Ok(output) = helm.current_dir(stage.path("")).env("KUBECONFIG", stage.path("kubeconfig")).output().await else {
+        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
+    };
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    let drawn = password().await;
+    assert_ne!(drawn, first);
+    run(&stage, &format!("upgrade web web --take-ownership --yes {flags}"), 0).await;
+    run(&stage, "upgrade web web --set b=2 --reuse-values --yes", 0).await;
+    assert_eq!((password().await, values(&stage, "web").await), (drawn, json!({"a": 1, "b": 2})));
 }

@@ -115,7 +115,9 @@ impl Record {
             Some(deployed) => Some(deployed).filter(|it| it.is_rendered_by_helm()),
             None => history.iter().rfind(|it| it.is_rendered_by_helm()),
         };
-        current.filter(|_| !history.iter().any(|it| succeeded(it) && it.identity().is_some()))
+        // An Application overrules a later `helm upgrade`. Without one, that upgrade is the current state.
+        let is_adopted = |it: &Self| succeeded(it) && it.identity().is_some_and(|it| !it.is_standalone);
+        current.filter(|_| !history.iter().any(is_adopted))
     }
 
     /// The identity of the release with this history, oldest first; nothing if it is empty.
@@ -127,7 +129,9 @@ impl Record {
             Some(helm) => {
                 let mut adopted = ReleaseIdentity::adopted(application, &helm.settings);
                 // A failed revision may have written new generated values.
-                if let Some(standalone) = history.iter().rev().find_map(Self::unsigned_identity) {
+                if helm.is_standalone()
+                    && let Some(standalone) = history.iter().rev().find_map(Self::unsigned_identity)
+                {
                     adopted = adopted.continuing(standalone);
                 }
                 let attempt = history.last().and_then(Self::identity);

@@ -32,16 +32,13 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         Some(session) => Box::pin(Release::find(session, namespace, &args.name, false)).await?,
         None => Release::new(namespace, &args.name)?,
     };
-    let repository = match session.as_ref().filter(|_| release.application.is_some()) {
-        Some(session) => Box::pin(Repository::find(session, request, &release)).await?,
-        None => Repository::new(request)?,
-    };
+    let repository = Box::pin(Repository::for_git(session.as_ref(), request, &release)).await?;
     let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
     if repository.name != LOCAL {
         draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
     }
     let Preview { permissions, .. } = match &session {
-        Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,
+        Some(session) => Box::pin(operator::preview(session, request, &release, &draft)).await?,
         None => Box::pin(preview_offline(request, &draft)).await?,
     };
     let (application, package) = (&release.id, &request.manifest.name);
@@ -74,6 +71,7 @@ async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview
             purpose: Some(Purpose::SurveyInstall),
             platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
             is_standalone: false,
+            inherited: serde_json::Map::new(),
             cluster: String::new(),
         };
         preview::of(client, request, draft, setup).await

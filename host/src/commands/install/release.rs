@@ -48,6 +48,7 @@ impl Release {
         no_operator: bool,
     ) -> Result<Self, Report> {
         let (cluster, mut release) = (&session.cluster, Self::new(namespace, name)?);
+        let mut forbidden = None;
         match ask(session, cluster.list(&crd::gvk("Application"), Some(namespace), "")).await {
             Ok(all) => {
                 let by_release = all.iter().find(|it| it["spec"]["release"]["name"] == name);
@@ -55,13 +56,16 @@ impl Release {
                 (release.application, release.has_operator) = (by_release.or_else(by_name).cloned(), true);
             }
             Err(report) if report.code == Code::KindNotServed => {}
-            Err(report) if report.code == Code::Forbidden && no_operator => release.has_operator = true,
+            Err(report) if report.code == Code::Forbidden => (release.has_operator, forbidden) = (true, Some(report)),
             Err(report) => return Err(report),
         }
         if let Some(application) = &release.application {
             release.id = parse(application)?.id;
         }
         release.history = ask_if_allowed(session, cluster.release_history(&release.id)).await?.unwrap_or_default();
+        if let Some(report) = forbidden.filter(|_| !no_operator && !release.is_standalone()) {
+            return Err(report.hint("ask for access to Applications, or add --no-operator"));
+        }
         if release.history.is_empty() {
             release.is_of_helm = ask_if_allowed(session, cluster.helm_release(&release.id)).await?.flatten().is_some();
         }

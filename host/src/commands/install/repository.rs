@@ -59,12 +59,12 @@ impl Repository {
     }
 
     /// Without a look at the cluster. Only a login from the flags is stored: one from a file may be personal.
-    pub(super) fn new(request: &Request<'_>) -> Result<Self, Report> {
+    fn new(request: &Request<'_>, release: &Release) -> Result<Self, Report> {
         if let Some(name) = &request.args.repository {
             return Ok(Self::existing(name));
         }
         let Origin { package_name, repository, credentials, .. } = origin(request)?;
-        let (name, mut spec) = (repository_name(package_name, repository), repository.clone());
+        let (name, mut spec) = (repository_name(&release.id, package_name, repository), repository.clone());
         if credentials.is_some() && request.args.source.username.is_none() {
             return Err(Report::new(
                 Code::RegistryUnauthorized.as_str(),
@@ -102,7 +102,7 @@ impl Repository {
             }
             None => match choose_repository(&all, wanted) {
                 Some(live) => live,
-                None => return Self::new(request),
+                None => return Self::new(request, release),
             },
         };
         let mut found = Self::existing(text_of(&live["metadata"]["name"]));
@@ -112,6 +112,36 @@ impl Repository {
             found.change = Change::Extend { live: live.clone(), spec };
         }
         Ok(found)
+    }
+
+    /// The application's own repository with all that it offers in the cluster, so that applying it again removes nothing.
+    pub(super) async fn for_git(
+        session: Option<&Session>,
+        request: &Request<'_>,
+        release: &Release,
+    ) -> Result<Self, Report> {
+        let Some(session) = session else { return Self::new(request, release) };
+        if release.application.is_some() {
+            let found = Box::pin(Self::find(session, request, release)).await?;
+            let own =
+                request.chart.origin.as_ref().map(|it| repository_name(&release.id, &it.package_name, &it.repository));
+            if own.as_ref() != Some(&found.name) {
+                return Ok(found);
+            }
+        }
+        let mut own = Self::new(request, release)?;
+        if let Change::Create { spec } = &mut own.change
+            && !spec["charts"].is_null()
+        {
+            let live = match ask(session, session.cluster.catalogue_object(Kind::Repository, &own.name)).await {
+                Err(report) if report.code == Code::KindNotServed || report.code == Code::Forbidden => None,
+                live => live?,
+            };
+            if let Some(live) = live {
+                spec["charts"] = offering(&live["spec"], spec)?["charts"].clone();
+            }
+        }
+        Ok(own)
     }
 
     fn version(&self, request: &Request<'_>) -> Result<VersionId, Report> {

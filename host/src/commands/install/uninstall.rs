@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_cluster::Record;
+use barbless_cluster::{Record, crd};
 use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::input::ApplicationInput;
@@ -12,6 +12,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::{HelmHook, HookEvent, data_loss};
 use barbless_domain::request::SKIP_DELETE_HOOKS;
 use barbless_engine::bundle::{Bundles, Folder};
+use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report};
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -68,12 +69,31 @@ fn show(session: &Session, args: &Uninstall, release: &Release, reconciler: &str
     terminal::section("DATA IS DELETED", data.iter().map(|it| it.target.to_string()))
 }
 
+/// Those that the user can see.
+async fn dependents(session: &Session, release: &Release) -> Vec<String> {
+    let (gvk, id) = (crd::gvk("Application"), &release.id);
+    let all = match ask(session, session.cluster.list(&gvk, None, "")).await {
+        Ok(all) => all,
+        Err(_) => ask(session, session.cluster.list(&gvk, Some(id.namespace()), "")).await.unwrap_or_default(),
+    };
+    let dependents = all.iter().filter_map(|application| {
+        let [namespace, name] = ["namespace", "name"].map(|key| text_of(&application["metadata"][key]));
+        let is_it =
+            |it: &Value| it["name"] == id.name() && it["namespace"].as_str().unwrap_or(namespace) == id.namespace();
+        list(&application["spec"]["dependsOn"]).iter().any(is_it).then(|| format!("{namespace}/{name}"))
+    });
+    dependents.collect()
+}
+
 async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
     if live["spec"]["deletionPolicy"] == "Orphan" {
         output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
+    } else if release.is_standalone() && live["spec"]["deletionPolicy"].is_null() {
+        output::print(&format!("delete the Application of {release}; it has not adopted the release, which stays\n"))?;
     } else {
         show(session, args, release, "through the operator")?;
     }
+    terminal::section("Applications that depend on it", dependents(session, release).await)?;
     if args.dry_run {
         return Ok(());
     }

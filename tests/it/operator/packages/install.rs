@@ -44,6 +44,8 @@ async fn one_command_writes_the_repository_the_approval_and_the_application() {
     let repository = stage.cluster.catalogue_object(Kind::Repository, name).await.unwrap().unwrap();
     assert_eq!(repository["spec"]["charts"], json!([{"name": "web", "versions": "1.0.0 || 2.0.0"}]));
     assert_eq!(repository["spec"]["registry"]["password"], Value::Null);
+    let printed = run(&stage, &format!("upgrade {chart} -o yaml"), 0).await;
+    assert!(printed.contains("1.0.0 || 2.0.0"), "{printed}");
 
     run(&stage, &format!("uninstall a --yes --operator-namespace {namespace}"), 0).await;
     assert_eq!(
