@@ -41,7 +41,10 @@ const SCENARIOS: &[&str] = &[
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("operator::shards::all_replicas_use_the_key_that_one_of_them_creates", "its operators watch all namespaces"),
-    ("operator::depends_on::another_namespace_needs_a_grant", "its operators watch all namespaces"),
+    (
+        "operator::depends_on::another_namespace_needs_a_grant_and_may_be_in_another_shard",
+        "its operators watch all namespaces",
+    ),
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
