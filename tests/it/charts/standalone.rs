@@ -70,7 +70,8 @@ async fn a_chart_is_installed_upgraded_and_uninstalled_with_helms_flags() {
     for (values_flags, expected) in [
         ("", json!({"a": 1, "b": 2})),
         ("--set b=3 --reuse-values", json!({"a": 1, "b": 3})),
-        ("--set c=4", json!({"c": 4})),
+        ("--set c.d=4,c.e=5", json!({"c": {"d": 4, "e": 5}})),
+        ("--set c.d=null --reuse-values", json!({"c": {"e": 5}})),
         ("--reset-values", json!({})),
     ] {
         run(&stage, &format!("upgrade {name} web --yes {values_flags}"), 0).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_cluster::SeenApplication;
+use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
@@ -49,7 +49,10 @@ impl Draft {
         (spec["packageName"], spec["packageVersion"]) =
             (manifest.name.as_str().into(), manifest.version.to_string().into());
         let mut settings = if request.reuses_values { previous_values(release, reconciler)? } else { Map::new() };
-        barbless_template::merge(&mut settings, request.values.as_object().cloned().unwrap_or_default());
+        let adopted = release.current().and_then(Record::identity).map(|it| Value::Object(it.helm_values));
+        let mut given = request.values.as_object().cloned().unwrap_or_default();
+        remove_nulled(&mut settings, &mut given, &adopted.unwrap_or_default());
+        barbless_template::merge(&mut settings, given);
         match spec.as_object_mut() {
             Some(spec) if settings.is_empty() => drop(spec.remove("settings")),
             _ => spec["settings"] = settings.into(),
@@ -96,6 +99,18 @@ impl Draft {
         object["metadata"]["generation"] = 1.into();
         parse(&object)
     }
+}
+
+/// As in Helm, a null takes back an earlier value. It has to stay over an adopted one, which would apply again.
+fn remove_nulled(previous: &mut Map<String, Value>, given: &mut Map<String, Value>, adopted: &Value) {
+    given.retain(|key, value| match (previous.get_mut(key), value) {
+        (Some(Value::Object(previous)), Value::Object(given)) => {
+            remove_nulled(previous, given, &adopted[key]);
+            true
+        }
+        (Some(earlier), Value::Null) if !earlier.is_null() && adopted[key].is_null() => previous.remove(key).is_none(),
+        _ => true,
+    });
 }
 
 fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
