@@ -45,8 +45,8 @@ pub mod settings_checker {
         default_bindings_module: "barbless_sdk::bindings::settings_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.1": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.1.2": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -61,8 +61,8 @@ pub mod enabled_checker {
         default_bindings_module: "barbless_sdk::bindings::enabled_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.1": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.1.2": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -76,7 +76,7 @@ pub mod object_filter {
         export_macro_name: "export_object_filter",
         default_bindings_module: "barbless_sdk::bindings::object_filter",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log },
     });
 }
 
@@ -89,6 +89,6 @@ pub mod health_assessor {
         export_macro_name: "export_health_assessor",
         default_bindings_module: "barbless_sdk::bindings::health_assessor",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.1": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log },
     });
 }

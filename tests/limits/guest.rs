@@ -23,7 +23,7 @@ const IMPORTS: &[(&str, &str, &str, usize, &str)] = &[
 ];
 
 const WORLD: &str = "package test:limits;
-    world guest { include barbless:hooks/hook-component@0.1.1; include barbless:hooks/external@0.1.1; }";
+    world guest { include barbless:hooks/hook-component@0.1.2; include barbless:hooks/external@0.1.2; }";
 
 /// An address for the results of host calls.
 pub(crate) const RESULT: usize = 64;
@@ -99,8 +99,8 @@ impl Guest {
             r#"(module {imports}
                 (memory (export "memory") {})
                 (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32) i32.const {})
-                (func (export "barbless:hooks/hooks@0.1.1#describe") (result i32) i32.const {describe})
-                (func (export "barbless:hooks/hooks@0.1.1#run")
+                (func (export "barbless:hooks/hooks@0.1.2#describe") (result i32) i32.const {describe})
+                (func (export "barbless:hooks/hooks@0.1.2#run")
                     (param i32 i32 i32 i32 i32 i32 i32) (param $patches i32) (result i32) (local $i i32)
                     {body} i32.const 0)
                 {}

@@ -23,12 +23,13 @@ pub(crate) mod external {
 }
 
 /// The files of `wit/`, for tools that generate bindings.
-pub const WIT_FILES: [(&str, &str); 12] = {
+pub const WIT_FILES: [(&str, &str); 13] = {
     macro_rules! files {
         ($($name:literal),*) => { [$(($name, include_str!(concat!("../wit/", $name)))),*] };
     }
     files!(
         "cluster.wit",
+        "credentials.wit",
         "hooks.wit",
         "host.wit",
         "http.wit",
@@ -58,7 +59,7 @@ use exports::barbless::hooks::hooks as wit;
 /// Package of the contract.
 pub(crate) const PACKAGE: &str = "barbless:hooks";
 /// Version of the contract that this host speaks.
-pub(crate) const VERSION: (u64, u64, u64) = (0, 1, 1);
+pub(crate) const VERSION: (u64, u64, u64) = (0, 1, 2);
 
 /// Answer of `check-settings`.
 #[derive(Debug, ComponentType, Lift)]

@@ -1,6 +1,6 @@
 /** Reads objects during a run. The grant must name the interface `cluster`, and the verb `watch` for the kind. */
 
-import * as cluster from "barbless:hooks/cluster@0.1.1";
+import * as cluster from "barbless:hooks/cluster@0.1.2";
 import { type KubernetesObject, type ObjectRef, RequestError } from "./index.ts";
 
 export function get<T = KubernetesObject>({ apiVersion, kind, namespace = "", name }: ObjectRef): T | undefined {

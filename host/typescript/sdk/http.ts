@@ -1,6 +1,6 @@
 /** Sends HTTP requests. The grant must name the interface `http`, and both it and package.yaml must list the host. */
 
-import * as http from "barbless:hooks/http@0.1.1";
+import * as http from "barbless:hooks/http@0.1.2";
 import { RequestError } from "./index.ts";
 
 export interface RequestOptions {

@@ -1,6 +1,6 @@
 /** Implements the interface `process-hooks` for the registered hooks. */
 
-import { write } from "barbless:hooks/log@0.1.1";
+import { write } from "barbless:hooks/log@0.1.2";
 import { type Context, type Labels, type Patches, hooks } from "./index.ts";
 
 interface Request {
