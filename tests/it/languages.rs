@@ -10,6 +10,7 @@ use crate::cli::{barbless, text};
 use crate::world::root;
 
 mod authoring;
+mod credentials;
 mod native;
 mod requests;
 
@@ -96,6 +97,9 @@ fn conformance_package(language: &str, name: &str) -> PathBuf {
     for part in ["common", language].into_iter().chain((language != "python").then_some("requests")) {
         copy(&suite.join(part), &folder);
     }
+    if credentials::LANGUAGES.contains(&language) {
+        copy(&suite.join("credentials"), &folder);
+    }
     if language == "rust" {
         let manifest = folder.join("hooks/conformance/Cargo.toml");
         write(&manifest, fs::read_to_string(&manifest).unwrap().replace("../../../../..", root().to_str().unwrap()));
@@ -134,6 +138,9 @@ fn conforms(language: &str, source: &str) -> PathBuf {
     let package = conformance_package(language, language);
     assert!(succeeds("build", &package, &[]).contains("up to date"));
     succeeds("test", &package, &[]);
+    if credentials::LANGUAGES.contains(&language) {
+        credentials::check(&package);
+    }
 
     let case = |name: &str, action: &str, seed: &str| json!({"name": name, "hook": "conformance", "settings": {"action": action}, "seed": seed});
     let cases =

@@ -1,6 +1,8 @@
 //! The hook of the conformance suite.
 
+use barbless_sdk::certificates::{self, Spec};
 use barbless_sdk::http::Request;
+use barbless_sdk::password_hashes;
 use barbless_sdk::patches::Propagation;
 use barbless_sdk::prelude::*;
 
@@ -68,8 +70,27 @@ fn conformance(ctx: &mut Context) -> Result<()> {
             set("status", json!(response.status))?;
             set("body", json!(String::from_utf8_lossy(&response.body)))
         }
+        "certificates" => {
+            let name: String = ctx.values().require("/internal/dnsName")?;
+            let spec = Spec::new("web").dns_names([name]).ip_addresses([[10u8, 0, 0, 1]]);
+            let tls = certificates::ensure(ctx, ctx.values().get("/internal/tls")?, &spec)?;
+            let client = ctx.values().get("/internal/client")?;
+            set("client", json!(certificates::ensure_leaf(ctx, &tls.ca, client, &Spec::new("client"))?))?;
+            set("tls", json!(tls))
+        }
+        "password" => {
+            let password: String = ctx.values().require("/internal/password")?;
+            let hash: Option<String> = ctx.values().get("/internal/hash")?;
+            set("matched", json!(hash.as_ref().map_or(Ok(false), |it| password_hashes::verify(&password, it))?))?;
+            set("hash", json!(password_hashes::ensure(ctx, hash, &password)?))
+        }
         _ => Ok(()),
     }
+}
+
+#[check_settings]
+fn check(settings: Value) -> Verdict {
+    if settings["action"] == "rejected" { Verdict::reject("no such action") } else { Verdict::allow() }
 }
 
 #[hook(readiness)]
