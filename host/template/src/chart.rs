@@ -113,6 +113,13 @@ pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan
     Ok(plan)
 }
 
+/// The defaults of a chart and of the subcharts that the values of the input enable.
+pub(crate) fn defaults(input: &Input<'_>) -> Result<Json, Error> {
+    let (mut root, mut warnings) = (load::load(&input.files.0, &input.limits)?, Vec::new());
+    dependencies::process(&mut root, &input.values.as_object().cloned().unwrap_or_default(), &mut warnings)?;
+    coalesce::coalesce_values(&root, Map::new(), &mut warnings).map(Json::Object)
+}
+
 /// Adds the charts in `charts/` of a package that has no `Chart.yaml`. `dot` is the root object of its templates.
 pub(crate) fn add_package_subcharts(
     input: &Input<'_>,

@@ -41,8 +41,8 @@ pub use manifest::{
 };
 pub use options::{CertificateKeys, Options};
 pub use render::{
-    Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, check_values, is_release_name,
-    kube_version, render, render_files, render_with, unknown_kind,
+    Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, check_values, default_values,
+    is_release_name, kube_version, render, render_files, render_with, unknown_kind,
 };
 pub use set::{Assigned, assign, merge};
 pub use template_output::Shown;

@@ -353,6 +353,15 @@ pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
     stacker::grow(stack_bytes(&input.limits), || plan(input, &Options::default(), &mut Vec::new()).map(drop))
 }
 
+/// Internal. The defaults of a chart and of the subcharts that the values enable.
+///
+/// # Errors
+/// The chart is invalid.
+#[doc(hidden)]
+pub fn default_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
+    stacker::grow(stack_bytes(&input.limits), || chart::defaults(input))
+}
+
 fn plan(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> Result<Plan, Error> {
     if input.files.0.contains_key("Chart.yaml") {
         chart::plan(input, warnings)

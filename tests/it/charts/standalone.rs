@@ -194,3 +194,28 @@ async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
     run(&stage, "upgrade web web --set b=2 --reuse-values --yes", 0).await;
     assert_eq!((password().await, values(&stage, "web").await), (drawn, json!({"a": 1, "b": 2})));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_null_takes_back_an_adopted_value_for_good() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    let files = [
+        ("values.yaml", "own: {a: 1}"),
+        ("charts/sub/Chart.yaml", "{apiVersion: v2, name: sub, version: 1.0.0}"),
+        ("charts/sub/values.yaml", "map: {a: 1}"),
+    ];
+    chart(&stage.path(""), "web", &files);
+    let mut helm = tokio::process::Command::new("helm");
+    helm.args(["install", "web", "./web", "--disable-openapi-validation"]);
+    helm.args(["--set", "own.a=2,own.b=2,own.c=2,sub.map.a=2,sub.map.b=2,sub.map.c=2"]);
+    let Ok(output) = helm.current_dir(stage.path("")).env("KUBECONFIG", stage.path("kubeconfig")).output().await else {
+        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
+    };
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    run(&stage, &format!("upgrade web web --take-ownership --yes {flags}"), 0).await;
+    for set in ["own.a=null,own.b=null,sub.map.a=null,sub.map.b=null", "other=1"] {
+        run(&stage, &format!("upgrade web web --reuse-values --set {set} --yes"), 0).await;
+        let values = values(&stage, "web").await;
+        assert_eq!([&values["own"], &values["sub"]["map"]], [&json!({"c": 2}); 2], "{set}");
+    }
+}

@@ -13,7 +13,7 @@ mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
-pub use values::{with_helm_values, without_helm_values};
+pub use values::{drop_spent_nulls, with_helm_values, without_helm_values, without_taken_back};
 #[doc(hidden)]
 pub use verdict::Adoption;
 

@@ -47,6 +47,19 @@ async fn one_command_writes_the_repository_the_approval_and_the_application() {
     let printed = run(&stage, &format!("upgrade {chart} -o yaml"), 0).await;
     assert!(printed.contains("1.0.0 || 2.0.0"), "{printed}");
 
+    // `kubectl delete -f` on the printed objects deletes the approval first.
+    let approvals = stage.request("GET", &format!("/apis/{API}/applicationapprovals"), &json!({})).await.unwrap();
+    let ours = approvals["items"].as_array().unwrap().iter().filter(|it| it["spec"]["packageRepositoryName"] == name);
+    for approval in ours.map(|it| it["metadata"]["name"].as_str().unwrap()) {
+        stage.request("DELETE", &format!("/apis/{API}/applicationapprovals/{approval}"), &json!({})).await.unwrap();
+    }
+    operator.stop().await;
+    stage.request("DELETE", &format!("/apis/{API}/namespaces/{namespace}/applications/a"), &json!({})).await.unwrap();
+    let operator = stage.operator(&[]).await;
+    stage.until("a", "gone", Value::is_null).await;
+    assert_eq!(stage.config_map("a-config").await, Value::Null);
+
+    run(&stage, &format!("install {chart} --version 2.0.0 --yes"), 0).await;
     run(&stage, &format!("uninstall a --yes --operator-namespace {namespace}"), 0).await;
     assert_eq!(
         (stage.object(API, "Application", "a").await, stage.config_map("a-config").await),

@@ -34,6 +34,34 @@ pub fn with_helm_values(package: &Arc<Package>, settings: Value, stored: &Map<St
     (package, merged)
 }
 
+/// Internal. The stored values without those that the settings take back with a null.
+#[doc(hidden)]
+#[must_use]
+pub fn without_taken_back(stored: &Map<String, Value>, settings: &Value) -> Map<String, Value> {
+    let kept = stored.iter().filter_map(|(key, value)| match (value, settings.get(key)) {
+        (Value::Object(inner), Some(given @ Value::Object(_))) => {
+            Some((key.clone(), without_taken_back(inner, given).into()))
+        }
+        (earlier, Some(Value::Null)) if !earlier.is_null() => None,
+        _ => Some((key.clone(), value.clone())),
+    });
+    kept.collect()
+}
+
+/// Internal. Removes the nulls that only take back a stored value. Helm passes a null on to the templates unless it meets
+/// one of the `defaults`.
+#[doc(hidden)]
+pub fn drop_spent_nulls(merged: &mut Value, stored: &Map<String, Value>, defaults: &Value) {
+    let Some(members) = merged.as_object_mut() else { return };
+    for (key, earlier) in stored.iter().filter(|(_, earlier)| !earlier.is_null()) {
+        match (members.get_mut(key), earlier) {
+            (Some(Value::Null), _) if defaults.get(key).is_none() => drop(members.remove(key)),
+            (Some(member), Value::Object(inner)) => drop_spent_nulls(member, inner, &defaults[key]),
+            _ => {}
+        }
+    }
+}
+
 /// Merges maps; a null removes the key.
 fn merge_patch(target: &mut Map<String, Value>, patch: &Map<String, Value>) {
     for (key, value) in patch {

@@ -8,14 +8,13 @@ use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::input::Intent;
 use barbless_domain::package::PackageType;
 use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::with_helm_values;
 use barbless_domain::release::{ReleaseStatus, rendering};
 use barbless_sandbox::World;
 use serde_json::Value;
 
 use super::jq::Filters;
 use super::requirements::unmet_by;
-use super::values::{restored, tell, with_global};
+use super::values::{over_helm_values, restored, tell, with_global};
 use super::{LinkedComponent, LoadedPackage, Packages};
 use crate::reconciler::environment::library::{Compiled, Loan};
 use crate::reconciler::gate::{approvals, permissions, policy};
@@ -69,7 +68,10 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
     }
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
-    approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
+    // A bare chart without hooks has only what an approval gives it. The gate checks its Helm delete hooks.
+    if !(intent.is_uninstalling() && loaded.package.source.is_bare_chart() && loaded.package.components.is_empty()) {
+        approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
+    }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     for record in deployed.into_iter().chain(history.last()) {
         packages.env.instance.redactor.add_record(record, Some(&loaded.package));
@@ -223,7 +225,7 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
     let desired = &intent.desired;
     let refused = packages.env.id.is_module() && desired.settings.is_null();
     let restore = |settings| {
-        let (package, settings) = with_helm_values(&candidate.package, settings, &data.helm_values);
+        let (package, settings) = over_helm_values(&candidate.package, settings, &data.helm_values);
         restored(package, settings, &patches)
     };
     // The settings of the object are meant for the version that it names.

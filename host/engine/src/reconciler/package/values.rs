@@ -6,10 +6,11 @@ use barbless_domain::event::Failure;
 use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, Problem};
 use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::with_helm_values;
+use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
 use barbless_domain::run::ValuesChange;
 use barbless_domain::values::{Computed, Patches, Unfit, Values};
 use barbless_sandbox::Verdict;
+use barbless_template as template;
 use serde_json::{Map, Value};
 
 use super::Packages;
@@ -52,9 +53,28 @@ pub(crate) async fn replace_hook_values(packages: &Packages, intent: &Intent, pa
     configure(packages, intent, settings).await
 }
 
+/// The package and the settings of a release that was adopted with these values.
+pub(super) fn over_helm_values(
+    package: &Arc<Package>,
+    settings: Value,
+    helm_values: &Map<String, Value>,
+) -> (Arc<Package>, Value) {
+    let takes_back = package.uses_helm_values() && without_taken_back(helm_values, &settings) != *helm_values;
+    let (layered, mut merged) = with_helm_values(package, settings, helm_values);
+    if takes_back {
+        let files = template::Files(package.source.iter().map(|(path, it)| (path.to_owned(), it.to_vec())).collect());
+        let input = template::Input { values: merged.clone(), ..template::Input::first(&files, "release", "default") };
+        // The render reports an invalid chart.
+        if let Ok(defaults) = template::default_values(&input) {
+            drop_spent_nulls(&mut merged, helm_values, &defaults);
+        }
+    }
+    (layered, merged)
+}
+
 async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<String, Value>) -> Result<(), Failure> {
     let package = packages.current()?;
-    let (layered, settings) = with_helm_values(&package.package, settings, helm_values);
+    let (layered, settings) = over_helm_values(&package.package, settings, helm_values);
     packages.env.instance.redactor.add_settings(&settings, Some(&package.package));
     // What hooks have set stays; rules that compare, compare with what was applied last.
     let compute = || {

@@ -185,7 +185,7 @@ pub(crate) async fn planned(
     let plan = Arc::clone(&proposal.plan);
     identity.exemptions = Some(release.gate.exemptions());
     identity.requested_permissions = Some(package.requested.clone());
-    standalone::mark(release, &package, &mut identity);
+    standalone::mark(release, intent, &package, &mut identity);
     let applied = history.iter().flat_map(|it| &it.objects).chain(plan.objects());
     identity.claim_templates.extend(applied.flat_map(|it| data_loss::claim_templates(&it.object)));
     identity.module_repository.clone_from(&release.env.instance.module_repository);

@@ -3,19 +3,24 @@
 use barbless_cluster::Record;
 use barbless_domain::event::Released;
 use barbless_domain::hook::Stage;
+use barbless_domain::input::Intent;
 use barbless_domain::release::ReleaseIdentity;
+use barbless_domain::release::adoption::without_taken_back;
 use barbless_domain::values::orphan_kinds;
 
 use super::Release;
 use crate::reconciler::package::LoadedPackage;
 
-/// Notes who applies the revision, and whether an uninstall can do without the package.
-pub(super) fn mark(release: &Release, package: &LoadedPackage, identity: &mut ReleaseIdentity) {
+/// Notes who applies the revision, whether an uninstall can do without the package, and which adopted values are gone.
+pub(super) fn mark(release: &Release, intent: &Intent, package: &LoadedPackage, identity: &mut ReleaseIdentity) {
     let has_hook = |stage| package.hooks.iter().any(|it| it.declaration.order_at(stage).is_some());
     let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
     identity.is_standalone = release.env.instance.is_standalone;
     identity.uninstall_needs_package = identity.is_standalone
         && (has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) || has_orphans());
+    if identity.is_standalone {
+        identity.helm_values = without_taken_back(&identity.helm_values, &intent.desired.settings);
+    }
 }
 
 /// Makes new values or a new version a revision even if the objects stay the same, because nothing else stores them. A
