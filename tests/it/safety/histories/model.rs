@@ -14,6 +14,7 @@ mod cluster;
 mod history;
 mod package;
 mod plan;
+mod standalone;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +35,7 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 7] = [
+const REQUIRED_COVERAGE: [&str; 10] = [
     "PVC deleted with the Application",
     "PVC deleted after approval",
     "value rotated",
@@ -42,6 +43,9 @@ const REQUIRED_COVERAGE: [&str; 7] = [
     "step without authority",
     "plan with changes",
     "wait for a dependency",
+    "installed without an operator",
+    "release ejected",
+    "release adopted",
 ];
 
 fn number(variable: &str) -> Option<u64> {

@@ -96,7 +96,7 @@ pub(super) struct Model {
     /// The authority before the last change of the configuration, and the time of that change.
     pub(super) replaced_authority: Option<(Authority, Instant)>,
     pub(super) is_suspended: bool,
-    /// Helm installed the objects, and the operator has not written a release record for them.
+    /// Helm or the command line has the objects, and the operator has not written a release record for them.
     pub(super) belongs_to_helm: bool,
     /// How the Application is being removed.
     pub(super) pruning: Option<Pruning>,

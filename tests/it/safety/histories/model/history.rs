@@ -18,11 +18,14 @@ use super::checks::{GrantRule, Model, Outcome, Violation};
 use super::cluster::{APPLICATIONS, RESTORATION_MAX, Snapshot, TestCluster, Write, collection};
 use super::package::{self, VOLUMES};
 use super::plan::Prediction;
+use super::standalone;
 use super::steps::{self, Action, Disruption, Pruning};
 
 const STEPS: usize = 12;
 /// Every third history goes on for this many steps with a dependency that is not ready.
 const STEPS_WITH_DEPENDENCY: usize = 5;
+/// Every other history goes on for this many steps after `eject`.
+const STEPS_AFTER_EJECT: usize = 4;
 const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
 /// How long the cluster's controllers work on while the operator is stopped or hangs.
@@ -60,7 +63,7 @@ impl<'a> History<'a> {
         let (mut rng, cluster) = (Rng::with_seed(seed), TestCluster::new(packages, sandbox).await);
         let (model, now) = (Model::default(), Snapshot::default());
         let mut history = Self { cluster, model, now, step_number: 0, lacks_helm_record: false, log };
-        history.prepare(&mut rng).await;
+        Box::pin(history.prepare(&mut rng, seed % 6 == 5)).await;
         let create = steps::create(&mut rng, &history.model);
         Box::pin(history.take(create, Disruption::None)).await?;
         for _ in 0..STEPS {
@@ -75,16 +78,51 @@ impl<'a> History<'a> {
             }
             Box::pin(history.take(Action::DependsOn(false), Disruption::None)).await?;
         }
+        if seed % 2 == 1 && Box::pin(history.eject()).await? {
+            Box::pin(history.take(steps::create(&mut rng, &history.model), Disruption::None)).await?;
+            for _ in 0..STEPS_AFTER_EJECT {
+                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+                Box::pin(history.take(action, disruption)).await?;
+            }
+        }
         history.cluster.stop_operator().await;
         Ok(())
     }
 
-    async fn prepare(&mut self, rng: &mut Rng) {
+    /// Hands a deployed release to Helm, as `barbless eject` does. Only metadata may change.
+    async fn eject(&mut self) -> Result<bool, Violation> {
+        let orphan = Action::Prune(Pruning::OrphanPolicy);
+        let is_deployed = self.now.revisions().values().next_back() == Some(&"deployed");
+        if !is_deployed || self.model.belongs_to_helm || !orphan.is_possible(&self.now, &self.model) {
+            return Ok(false);
+        }
+        Box::pin(self.take(orphan, Disruption::None)).await?;
+        let id = ApplicationId::new("default", "app").unwrap();
+        Box::pin(Cluster::new(self.cluster.client()).eject_release(&id)).await.unwrap();
+        self.log.lines.push("eject".to_owned());
+        let before = std::mem::replace(&mut self.now, self.cluster.snapshot().await);
+        let content = |it: &Value| json!([it["metadata"]["uid"], it["data"], it["spec"], it["rules"]]);
+        for (name, object) in before.objects.iter().filter(|(name, _)| package::OBJECTS.contains(&name.as_str())) {
+            if self.now.objects.get(name).map(content) != Some(content(object)) {
+                return Err(Violation::new("data", format!("eject changed {name}")));
+            }
+        }
+        (self.model.belongs_to_helm, self.lacks_helm_record) = (true, false);
+        self.log.coverage.push("release ejected");
+        Ok(true)
+    }
+
+    async fn prepare(&mut self, rng: &mut Rng, is_standalone: bool) {
         self.configure();
         self.cluster.start_operator().await;
         self.set_approval(true, true).await;
         self.set_approval(false, rng.bool()).await;
-        if rng.u8(..5) == 0 {
+        if is_standalone {
+            sleep(OUTAGE).await;
+            Box::pin(standalone::install(&self.cluster)).await;
+            self.model.belongs_to_helm = true;
+            self.log.coverage.push("installed without an operator");
+        } else if rng.u8(..5) == 0 {
             (self.model.belongs_to_helm, self.lacks_helm_record) = (true, rng.u8(..3) == 0);
             let (objects, record) = package::helm_release();
             for object in objects.into_iter().chain((!self.lacks_helm_record).then_some(record)) {

@@ -19,7 +19,7 @@ use super::cluster::{Snapshot, TestCluster};
 use super::history::configuration;
 use super::package::{self, BROKEN_VERSION, OBJECTS};
 
-struct Version(u8);
+pub(super) struct Version(pub(super) u8);
 
 impl Bundles for Version {
     fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {

@@ -1,0 +1,41 @@
+//! Installs the release as `barbless install` does without an operator.
+
+use std::sync::Arc;
+
+use barbless::driver::instance::{Grants, Instance, Services};
+use barbless_cluster::{Cluster, SeenApplication};
+use barbless_domain::configuration::Configuration;
+use barbless_domain::event::Event;
+use barbless_domain::input::ApplicationInput;
+use barbless_domain::install::outcome;
+use barbless_domain::requirement::Platform;
+use serde_json::json;
+
+use super::checks::GrantRule;
+use super::cluster::TestCluster;
+use super::history::configuration;
+use super::package::version_name;
+use super::plan::Version;
+
+/// Installs version 1 with the PVC `data`.
+pub(super) async fn install(cluster: &TestCluster) {
+    let application = json!({
+        "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
+        "metadata": {"name": "app", "namespace": "default", "generation": 1},
+        "spec": {"packageName": "shop", "packageVersion": version_name(1), "settings": {"word": "0", "data": true}},
+    });
+    let seen = SeenApplication::parse(&application).unwrap();
+    let configuration = configuration(GrantRule::Wide, false).to_string();
+    let trust = Configuration::parse("config.yaml", &configuration).unwrap().trust("local", "shop", "default");
+    let mut instance = Instance::new(seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
+    instance.is_standalone = true;
+    let (_platform, facts) = tokio::sync::watch::channel(Platform::default());
+    let client = Cluster::new(cluster.client()).with_local_application(&seen);
+    let services = Services::temporary(client, cluster.sandbox.clone(), "barbless", facts);
+    let handle = barbless::driver::start(services, instance);
+    handle.send(Event::Input(Box::new(ApplicationInput { options: seen.options(), desired: seen.desired }))).await;
+    let app = handle.wait_for(|app| outcome(app).is_some()).await.unwrap();
+    assert_eq!(outcome(&app), Some(Ok(())));
+    handle.stop();
+    handle.ended().await;
+}
