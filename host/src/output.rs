@@ -46,6 +46,17 @@ pub(crate) fn tell(text: &str) {
     let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{text}\n"));
 }
 
+/// Asks a question on the terminal. Without one, the answer is no.
+pub(crate) fn confirm(question: &str) -> bool {
+    let (stdin, mut answer) = (std::io::stdin(), String::new());
+    if stdin.is_terminal() {
+        // Standard output may be a pipe.
+        let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("\n{question} [y/N] "));
+        return stdin.read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes");
+    }
+    false
+}
+
 pub(crate) fn plain_table() -> comfy_table::Table {
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::NOTHING);

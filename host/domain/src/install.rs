@@ -53,12 +53,45 @@ pub fn is_same_source(live: &Value, wanted: &Value) -> bool {
     address(live) == address(wanted) && charts(live).is_empty() == charts(wanted).is_empty()
 }
 
-/// The repository to use for `wanted`. An existing one is preferred, with the signatures and credentials that it requires.
-#[must_use]
-pub fn choose_repository<'a>(repositories: &'a [Value], wanted: &Value) -> Option<&'a Value> {
-    let has_chart = |it: &Value| charts(&it["spec"]).iter().any(|chart| chart["name"] == wanted["charts"][0]["name"]);
+/// Where a new application gets its chart.
+#[derive(Debug, PartialEq, Eq)]
+pub enum RepositoryChoice<'a> {
+    /// From this repository, which offers the version as it is.
+    Shared(&'a Value),
+    /// From its own repository, which needs this spec.
+    Own(Value),
+}
+
+/// Prefers the signatures and credentials of an existing repository with the address of `wanted`. It never changes one
+/// but `own`: another may come from Git, which would undo the change. `None` if there is no such repository.
+///
+/// # Errors
+/// As [`offering`].
+pub fn choose_repository<'a>(
+    repositories: &'a [Value],
+    wanted: &Value,
+    own: &str,
+) -> Result<Option<RepositoryChoice<'a>>, Failure> {
     let usable = |it: &&Value| is_same_source(&it["spec"], wanted) && it["metadata"]["deletionTimestamp"].is_null();
-    repositories.iter().filter(usable).min_by_key(|it| (it["spec"]["verify"].is_null(), !has_chart(it)))
+    let is_own = |it: &&Value| it["metadata"]["name"] == own;
+    let offers = |it: &Value| offering(&it["spec"], wanted).is_ok_and(|spec| spec == it["spec"]);
+    let usable = repositories.iter().filter(usable);
+    let best = usable.clone().min_by_key(|it| (it["spec"]["verify"].is_null(), !offers(it), !is_own(it)));
+    let Some(best) = best else { return Ok(None) };
+    if offers(best) {
+        return Ok(Some(RepositoryChoice::Shared(best)));
+    }
+    let mut spec = best["spec"].clone();
+    spec["charts"] = usable.clone().find(is_own).map_or(json!([]), |it| it["spec"]["charts"].clone());
+    Ok(Some(RepositoryChoice::Own(offering(&spec, wanted)?)))
+}
+
+/// The field manager other than `ours` that has written `spec.charts` of a repository.
+#[must_use]
+pub fn other_manager<'a>(repository: &'a Value, ours: &str) -> Option<&'a str> {
+    let entries = repository["metadata"]["managedFields"].as_array()?.iter();
+    let managers = entries.filter(|it| !it["fieldsV1"]["f:spec"]["f:charts"].is_null());
+    managers.filter_map(|it| it["manager"].as_str()).find(|it| *it != ours)
 }
 
 /// The spec `live` with the chart version of `wanted` added. Earlier versions stay, because a rollback needs them.

@@ -3,7 +3,6 @@
 //! The Application goes first, with `deletionPolicy: Orphan`, so that nothing writes the release any more. What is left is a
 //! kept release, like one that was installed without an operator. A repeated command continues from there.
 
-use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::crd::DeletionPolicy;
@@ -51,7 +50,7 @@ pub(crate) async fn command(args: &Eject) -> Result<Exit, Report> {
     if args.dry_run {
         return Ok(Exit::Ok);
     }
-    if !args.yes && !confirm()? {
+    if !args.yes && !output::confirm("Eject?") {
         return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was changed").hint("pass --yes"));
     }
 
@@ -218,13 +217,4 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
         }
     }
     lines.iter().map(|line| printable(line, false) + "\n").collect()
-}
-
-fn confirm() -> Result<bool, Report> {
-    let (stdin, mut answer) = (std::io::stdin(), String::new());
-    if !stdin.is_terminal() {
-        return Ok(false);
-    }
-    output::print("\nEject? [y/N] ")?;
-    Ok(stdin.read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes"))
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use barbless_cluster::Record;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
@@ -13,9 +14,9 @@ use self::application::Draft;
 use self::release::{Reconciler, Release};
 use super::debug::Session;
 use crate::cli::{Install, Upgrade};
-use crate::local_package;
 use crate::source::{self, Resolved};
 use crate::ui::Ui;
+use crate::{local_package, output};
 
 mod application;
 mod manifests;
@@ -76,9 +77,16 @@ pub(crate) async fn install(args: &Install) -> Result<Exit, Report> {
 /// Runs `barbless upgrade`.
 pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
     let reuses_values = args.reuse_values || (!args.reset_values && args.release.values.is_empty());
-    let check = |release: &Release| match args.install || args.release.take_ownership || release.exists() {
-        true => Ok(()),
-        false => Err(release::not_found().hint("check --namespace, or add --install")),
+    let check = |release: &Release| {
+        if !(args.install || args.release.take_ownership || release.exists()) {
+            release.require_known()?;
+            return Err(release::not_found().hint("check --namespace, or add --install"));
+        }
+        let adopted = release.current().and_then(Record::identity).is_some_and(|it| !it.helm_values.is_empty());
+        if adopted && args.reset_values {
+            output::tell("the values that the release was adopted with stay; set one to null to remove it");
+        }
+        Ok(())
     };
     Box::pin(run(Request::new(&args.release, reuses_values).await?, check)).await
 }

@@ -25,16 +25,28 @@ fn a_repository_keeps_what_it_offers_and_gains_the_version() {
 
 #[test]
 fn a_repository_that_requires_signatures_is_not_bypassed() {
-    let repository = |name: &str, repo: &str, chart: &str, verify: Value| json!({"metadata": {"name": name}, "spec": {"registry": {"repo": repo}, "charts": [{"name": chart}], "verify": verify}});
+    let repository = |name: &str, repo: &str, chart: &str, verify: Value| {
+        let spec =
+            json!({"registry": {"repo": repo}, "charts": [{"name": chart, "versions": "1.0.0"}], "verify": verify});
+        json!({"metadata": {"name": name}, "spec": spec})
+    };
     let wanted = repository("", "oci://example.com/charts", "web", Value::Null);
     let all = [
         repository("elsewhere", "example.org/charts", "web", json!({})),
         repository("other-chart", "example.com/charts", "db", Value::Null),
         repository("same", "example.com/charts/", "web", Value::Null),
-        repository("signed", "example.com/charts", "db", json!({})),
+        repository("signed", "example.com/charts", "db", json!({"keys": ["k"]})),
+        repository("own", "example.com/charts", "old", Value::Null),
     ];
-    let chosen = |count: usize| choose_repository(&all[..count], &wanted["spec"])?["metadata"]["name"].as_str();
-    assert_eq!([1, 2, 3, 4].map(chosen), [None, Some("other-chart"), Some("same"), Some("signed")]);
+    let chosen = |count: usize| choose_repository(&all[..count], &wanted["spec"], "own").unwrap();
+    let own = |verify: Value| repository("", "example.com/charts", "web", verify)["spec"].clone();
+    assert_eq!(chosen(1), None);
+    assert_eq!(chosen(2), Some(RepositoryChoice::Own(own(Value::Null))));
+    assert_eq!(chosen(3), Some(RepositoryChoice::Shared(&all[2])));
+    let mut signed = own(json!({"keys": ["k"]}));
+    assert_eq!(chosen(4), Some(RepositoryChoice::Own(signed.clone())));
+    signed["charts"] = json!([all[4]["spec"]["charts"][0], signed["charts"][0]]);
+    assert_eq!(chosen(5), Some(RepositoryChoice::Own(signed)));
 }
 
 #[test]

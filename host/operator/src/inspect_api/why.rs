@@ -106,7 +106,7 @@ fn diagnose<'a>(
         application,
         state: status.summary.state.clone(),
         message: status.summary.message.clone().unwrap_or_default(),
-        tip: status.tip.clone().unwrap_or_default(),
+        tip: status.tip.clone().filter(|it| it != barbless_domain::health::INSPECT_TIP).unwrap_or_default(),
         causes: it.causes,
         next: it.next,
         notes: it.notes,

@@ -1,7 +1,5 @@
 //! `barbless approve`: approves the permissions or the deletion that an application waits for.
 
-use std::io::IsTerminal as _;
-
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::identity::ApplicationId;
@@ -112,7 +110,7 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
         if is_text {
             output::print(&permissions::text(review))?;
         }
-        if !(args.dry_run || args.yes || args.id.is_some() || (is_text && confirm()?)) {
+        if !(args.dry_run || args.yes || args.id.is_some() || (is_text && output::confirm("Approve?"))) {
             return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
                 .hint(format!("to approve this request, run the command with --id {}", pending.id)));
         }
@@ -140,13 +138,4 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
             })
         }
     }
-}
-
-fn confirm() -> Result<bool, Report> {
-    let (stdin, mut answer) = (std::io::stdin(), String::new());
-    if !stdin.is_terminal() {
-        return Ok(false);
-    }
-    output::print("\nApprove? [y/N] ")?;
-    Ok(stdin.read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes"))
 }

@@ -96,9 +96,13 @@ pub(super) async fn apply(
         permissions.iter().map(|_| format!("approve these permissions for {package} in {}", release.id.namespace()));
     let verb = if release.application.is_some() { "update" } else { "create" };
     let application = format!("{verb} Application {}/{}", release.id.namespace(), release.id.name());
+    let unknown = release.require_known().err().map(|_| {
+        "you may not read Secrets here: if an earlier release of this name was kept, it resumes with these values"
+            .to_owned()
+    });
     terminal::section(
         "for the operator",
-        repository.describe(request).into_iter().chain(approval).chain([application]),
+        repository.describe(request).into_iter().chain(approval).chain([application]).chain(unknown),
     )?;
     if request.args.dry_run {
         return terminal::end_dry_run(preview.as_ref());

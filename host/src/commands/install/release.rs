@@ -31,6 +31,8 @@ pub(super) struct Release {
     pub(super) history: Vec<Record>,
     /// Whether Helm has a release of this name.
     pub(super) is_of_helm: bool,
+    /// Why the user may not read the records.
+    pub(super) unreadable: Option<Report>,
     has_operator: bool,
 }
 
@@ -38,7 +40,15 @@ impl Release {
     /// One that is known not to exist.
     pub(super) fn new(namespace: &str, name: &str) -> Result<Self, Report> {
         let (id, name) = (identity(namespace, name)?, name.to_owned());
-        Ok(Self { name, id, application: None, history: Vec::new(), is_of_helm: false, has_operator: false })
+        Ok(Self {
+            name,
+            id,
+            application: None,
+            history: Vec::new(),
+            is_of_helm: false,
+            unreadable: None,
+            has_operator: false,
+        })
     }
 
     pub(super) async fn find(
@@ -62,7 +72,10 @@ impl Release {
         if let Some(application) = &release.application {
             release.id = parse(application)?.id;
         }
-        release.history = ask_if_allowed(session, cluster.release_history(&release.id)).await?.unwrap_or_default();
+        match ask(session, cluster.release_history(&release.id)).await {
+            Err(report) if report.code == Code::Forbidden => release.unreadable = Some(report),
+            history => release.history = history?,
+        }
         if let Some(report) = forbidden.filter(|_| !no_operator && !release.is_standalone()) {
             return Err(report.hint("ask for access to Applications, or add --no-operator"));
         }
@@ -70,6 +83,14 @@ impl Release {
             release.is_of_helm = ask_if_allowed(session, cluster.helm_release(&release.id)).await?.flatten().is_some();
         }
         Ok(release)
+    }
+
+    /// Fails if neither an Application nor the records show whether the release exists.
+    pub(super) fn require_known(&self) -> Result<(), Report> {
+        match self.unreadable.as_ref().filter(|_| self.application.is_none()) {
+            Some(report) => Err(report.clone().hint("the release has no Application, and its records are Secrets")),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn exists(&self) -> bool {

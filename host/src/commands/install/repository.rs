@@ -6,7 +6,9 @@ use std::time::Duration;
 use barbless_cluster::crd;
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, SCAN_ANNOTATION, VersionId};
-use barbless_domain::install::{choose_repository, is_same_source, offering, repository_name};
+use barbless_domain::install::{
+    RepositoryChoice, choose_repository, is_same_source, offering, other_manager, repository_name,
+};
 use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::Report;
@@ -19,6 +21,8 @@ use super::{Request, ask, ask_if_allowed};
 use crate::commands::debug::Session;
 use crate::source::Origin;
 
+/// The field manager of the command line.
+const MANAGER: &str = "barbless-cli";
 /// How long a scan may take. An operator of one namespace never scans, and needs no catalog.
 const SCAN: Duration = Duration::from_secs(120);
 
@@ -92,7 +96,8 @@ impl Repository {
             (None, Some(own)) if request.chart.origin.is_none() => return Err(other(own)),
             (None, _) => {}
         }
-        let wanted = &origin(request)?.repository;
+        let Origin { package_name, repository: wanted, .. } = origin(request)?;
+        let name = repository_name(&release.id, package_name, wanted);
         let all = ask(session, session.cluster.list(&crd::gvk("PackageRepository"), None, "")).await;
         let all = all.map_err(|report| report.hint("name a repository that has the chart with --repository"))?;
         let live = match own {
@@ -100,8 +105,15 @@ impl Repository {
                 let is_own = |it: &&Value| it["metadata"]["name"] == own && is_same_source(&it["spec"], wanted);
                 all.iter().find(is_own).ok_or_else(|| other(own))?
             }
-            None => match choose_repository(&all, wanted) {
-                Some(live) => live,
+            None => match choose_repository(&all, wanted, &name)? {
+                Some(RepositoryChoice::Shared(live)) => live,
+                Some(RepositoryChoice::Own(spec)) => {
+                    let change = match all.iter().find(|it| it["metadata"]["name"] == name) {
+                        Some(live) => Change::Extend { live: live.clone(), spec },
+                        None => Change::Create { spec },
+                    };
+                    return Ok(Self { name, change, login: None });
+                }
                 None => return Self::new(request, release),
             },
         };
@@ -179,8 +191,11 @@ impl Repository {
             Change::Create { spec } => {
                 Some(format!("create PackageRepository {name} for {}", text_of(&spec["registry"]["repo"])))
             }
-            Change::Extend { .. } => {
-                Some(format!("add version {} to PackageRepository {name}", request.manifest.version))
+            Change::Extend { live, spec } => {
+                let other = other_manager(live, MANAGER).filter(|_| live["spec"] != *spec);
+                let note = other.map(|it| format!("; {it} manages it, so add the version to its manifest too"));
+                let version = &request.manifest.version;
+                Some(format!("add version {version} to PackageRepository {name}{}", note.unwrap_or_default()))
             }
         };
         login.chain(change).collect()
@@ -201,7 +216,7 @@ impl Repository {
                         "stringData": {"username": username, "password": password},
                     });
                     let namespace = &request.args.connection.operator_namespace;
-                    ask(session, cluster.apply_object("barbless-cli", namespace, &secret)).await?;
+                    ask(session, cluster.apply_object(MANAGER, namespace, &secret)).await?;
                 }
                 ask(session, cluster.create_for_user(&object)).await?
             }

@@ -1,7 +1,5 @@
 //! What `install`, `upgrade` and `uninstall` show and ask.
 
-use std::io::IsTerminal as _;
-
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
@@ -58,13 +56,7 @@ pub(super) fn confirm_apply(request: &Request<'_>, preview: Option<&Preview>) ->
 }
 
 pub(super) fn confirm(question: &str, is_confirmed: bool) -> Result<(), Report> {
-    let (stdin, mut answer) = (std::io::stdin(), String::new());
-    if !is_confirmed && stdin.is_terminal() {
-        // Standard output may be a pipe.
-        let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("\n{question} [y/N] "));
-        stdin.read_line(&mut answer).map_err(|error| Report::of(Code::FileUnreadable.as_str(), &error))?;
-    }
-    if is_confirmed || matches!(answer.trim(), "y" | "Y" | "yes") {
+    if is_confirmed || output::confirm(question) {
         return Ok(());
     }
     Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was changed")

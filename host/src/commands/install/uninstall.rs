@@ -31,6 +31,7 @@ pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
     let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
     let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+    release.require_known()?;
     let reconciler = release.reconciler(args.no_operator, false)?;
     let done = match (&release.application, release.history.last()) {
         (Some(application), _) => Box::pin(through_operator(&session, args, &release, application)).await,
