@@ -36,7 +36,33 @@ use self::key::PrivateKey;
 use self::parse::Certificate;
 use self::spec::Request;
 pub use self::spec::Spec;
+use crate::clock::Timestamp;
 use crate::{Context, Error, Result, log};
+
+/// Internal. The time, randomness and log of a run. The host implements it for hooks in other languages.
+#[doc(hidden)]
+pub trait Run {
+    /// The time of the run.
+    fn now(&self) -> Timestamp;
+    /// The next random bytes, which must be suitable for secrets.
+    fn random_bytes(&mut self, len: usize) -> Vec<u8>;
+    /// Writes a line to the log.
+    fn log(&mut self, message: &str, fields: &[(String, String)]);
+}
+
+impl Run for &Context {
+    fn now(&self) -> Timestamp {
+        Context::now(self)
+    }
+
+    fn random_bytes(&mut self, len: usize) -> Vec<u8> {
+        self.random().bytes(len)
+    }
+
+    fn log(&mut self, message: &str, fields: &[(String, String)]) {
+        log::write(log::Level::Info, message, fields);
+    }
+}
 
 /// A CA, a leaf certificate that it signed, and the trust bundle for clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,8 +102,14 @@ impl fmt::Debug for KeyPair {
 /// * `CertificateSpecInvalid` if a name or a duration in `spec` is not allowed.
 /// * `CertificateInvalid` if part of `existing` cannot be parsed, or its CA cannot sign certificates.
 /// * `CertificateKeyUnsupported` if the CA or the leaf has a key that is not ECDSA P-256.
-pub fn ensure(ctx: &Context, existing: Option<Certificates>, spec: &Spec) -> Result<Certificates> {
-    let request = spec.resolve(ctx.now())?;
+pub fn ensure(mut ctx: &Context, existing: Option<Certificates>, spec: &Spec) -> Result<Certificates> {
+    ensure_in(&mut ctx, existing, spec)
+}
+
+/// Internal. [`ensure`] without a [`Context`].
+#[doc(hidden)]
+pub fn ensure_in(run: &mut dyn Run, existing: Option<Certificates>, spec: &Spec) -> Result<Certificates> {
+    let request = spec.resolve(run.now())?;
     let (ca, leaf, bundle) = match existing {
         Some(Certificates { ca, leaf, ca_bundle }) => (Some(ca), Some(leaf), ca_bundle),
         None => (None, None, String::new()),
@@ -86,13 +118,13 @@ pub fn ensure(ctx: &Context, existing: Option<Certificates>, spec: &Spec) -> Res
     let ca = match ca.zip(previous.as_ref()) {
         Some((ca, previous)) if !request.is_due(&previous.certificate) => ca,
         _ => {
-            log::info!(name = request.names.common_name, "issuing a CA certificate");
-            issue::ca(ctx.random(), &request)
+            run.log("issuing a CA certificate", &[("name".to_owned(), request.names.common_name.clone())]);
+            issue::ca(run, &request)
         }
     };
     let issuer = load_ca(&ca)?;
     let ca_bundle = update_bundle(bundle, &issuer, previous.as_ref(), &request)?;
-    let leaf = keep_or_issue_leaf(ctx, &issuer, leaf, &request)?;
+    let leaf = keep_or_issue_leaf(run, &issuer, leaf, &request)?;
     Ok(Certificates { ca, leaf, ca_bundle })
 }
 
@@ -121,17 +153,23 @@ pub fn ensure(ctx: &Context, existing: Option<Certificates>, spec: &Spec) -> Res
 ///
 /// # Errors
 /// As [`ensure`]; also `CertificateInvalid` if the CA has expired or is not valid yet.
-pub fn ensure_leaf(ctx: &Context, ca: &KeyPair, existing: Option<KeyPair>, spec: &Spec) -> Result<KeyPair> {
-    let request = spec.resolve(ctx.now())?;
-    let issuer = load_ca(ca)?;
-    if !(issuer.certificate.not_before..issuer.certificate.not_after).contains(&request.now) {
-        return Err(Error::new("CertificateInvalid", format!("the CA certificate is not valid at {}", ctx.now()))
-            .hint("renew the CA first, for example with `certificates::ensure`"));
-    }
-    keep_or_issue_leaf(ctx, &issuer, existing, &request)
+pub fn ensure_leaf(mut ctx: &Context, ca: &KeyPair, existing: Option<KeyPair>, spec: &Spec) -> Result<KeyPair> {
+    ensure_leaf_in(&mut ctx, ca, existing, spec)
 }
 
-fn keep_or_issue_leaf(ctx: &Context, ca: &Issuer, existing: Option<KeyPair>, request: &Request) -> Result<KeyPair> {
+/// Internal. [`ensure_leaf`] without a [`Context`].
+#[doc(hidden)]
+pub fn ensure_leaf_in(run: &mut dyn Run, ca: &KeyPair, existing: Option<KeyPair>, spec: &Spec) -> Result<KeyPair> {
+    let request = spec.resolve(run.now())?;
+    let issuer = load_ca(ca)?;
+    if !(issuer.certificate.not_before..issuer.certificate.not_after).contains(&request.now) {
+        return Err(Error::new("CertificateInvalid", format!("the CA certificate is not valid at {}", run.now()))
+            .hint("renew the CA first, for example with `certificates::ensure`"));
+    }
+    keep_or_issue_leaf(run, &issuer, existing, &request)
+}
+
+fn keep_or_issue_leaf(run: &mut dyn Run, ca: &Issuer, existing: Option<KeyPair>, request: &Request) -> Result<KeyPair> {
     let reason = match existing {
         None => "there is none",
         Some(leaf) => {
@@ -142,8 +180,9 @@ fn keep_or_issue_leaf(ctx: &Context, ca: &Issuer, existing: Option<KeyPair>, req
             }
         }
     };
-    log::info!(name = request.names.common_name, reason = reason, "issuing a leaf certificate");
-    Ok(issue::leaf(ctx.random(), ca, request))
+    let fields = [("name".to_owned(), request.names.common_name.clone()), ("reason".to_owned(), reason.to_owned())];
+    run.log("issuing a leaf certificate", &fields);
+    Ok(issue::leaf(run, ca, request))
 }
 
 fn renewal_reason(leaf: &Certificate, key: &PrivateKey, ca: &Certificate, request: &Request) -> Option<&'static str> {

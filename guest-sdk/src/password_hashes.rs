@@ -54,9 +54,19 @@ struct Hash {
 /// # Errors
 /// As [`verify`].
 pub fn ensure(ctx: &Context, existing: Option<String>, password: &str) -> Result<String> {
+    ensure_with(existing, password, || salt(ctx))
+}
+
+/// Internal. [`ensure`] without a [`Context`]. The host calls it for hooks in other languages.
+#[doc(hidden)]
+pub fn ensure_with(
+    existing: Option<String>,
+    password: &str,
+    salt: impl FnOnce() -> [u8; SALT_BYTES],
+) -> Result<String> {
     match existing {
         Some(existing) if verify(password, &existing)? => Ok(existing),
-        _ => hash(ctx, password),
+        _ => hash_with(password, salt()),
     }
 }
 
@@ -65,8 +75,16 @@ pub fn ensure(ctx: &Context, existing: Option<String>, password: &str) -> Result
 /// # Errors
 /// `PasswordInvalid` if the password is longer than 72 bytes or contains a NUL character.
 pub fn hash(ctx: &Context, password: &str) -> Result<String> {
+    hash_with(password, salt(ctx))
+}
+
+fn salt(ctx: &Context) -> [u8; SALT_BYTES] {
     let mut salt = [0; SALT_BYTES];
     salt.copy_from_slice(&ctx.random().bytes(SALT_BYTES));
+    salt
+}
+
+fn hash_with(password: &str, salt: [u8; SALT_BYTES]) -> Result<String> {
     let digest = digest(password, COST, salt)?;
     Ok(format!("$2a${COST:02}${}{}", BASE64.encode(salt), BASE64.encode(digest)))
 }

@@ -197,7 +197,7 @@ fn crates_know_only_those_that_the_design_allows() {
         ("barbless-goregex", &[]),
         ("barbless-compat", &[]),
         ("barbless-domain", &["barbless-compat", "barbless-yaml"]),
-        ("barbless-sandbox", &["barbless-domain"]),
+        ("barbless-sandbox", &["barbless-domain", "barbless-sdk"]),
         ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
         ("barbless-template", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),

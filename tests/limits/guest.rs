@@ -83,7 +83,7 @@ impl Guest {
         let imports = String::from_iter(imports.map(|(name, interface, function, parameters, rest)| {
             let parameters = " i32".repeat(*parameters);
             format!(
-                r#"(import "barbless:hooks/{interface}@0.1.1" "{function}" (func {name} (param{parameters}) {rest}))"#
+                r#"(import "barbless:hooks/{interface}@0.1.2" "{function}" (func {name} (param{parameters}) {rest}))"#
             )
         }));
         let pages = self.memory.len().div_ceil(PAGE);

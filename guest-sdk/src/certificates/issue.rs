@@ -4,13 +4,12 @@ use std::net::IpAddr;
 
 use yasna::{DERWriter, Tag};
 
-use super::KeyPair;
 use super::key::PrivateKey;
 use super::parse::Certificate;
 use super::spec::Request;
 use super::time::Time;
 use super::x509::{self, Names, write_oid};
-use crate::random::Random;
+use super::{KeyPair, Run};
 
 /// A CA certificate with the key that matches it.
 pub(super) struct Issuer {
@@ -27,8 +26,8 @@ struct Template<'a> {
 }
 
 /// A self-signed CA that can sign only leaves.
-pub(super) fn ca(random: Random, request: &Request) -> KeyPair {
-    let key = PrivateKey::generate(random);
+pub(super) fn ca(run: &mut dyn Run, request: &Request) -> KeyPair {
+    let key = PrivateKey::generate(run);
     let name = distinguished_name(&format!("{} CA", request.names.common_name));
     let extensions = [
         extension(x509::BASIC_CONSTRAINTS, true, |writer| {
@@ -42,12 +41,12 @@ pub(super) fn ca(random: Random, request: &Request) -> KeyPair {
         authority_key_id(&key.public_key().id()),
     ];
     let validity = [request.not_before, request.ca_not_after];
-    sign(random, &Template { issuer: &name, subject: &name, validity, extensions: &extensions }, &key, &key)
+    sign(run, &Template { issuer: &name, subject: &name, validity, extensions: &extensions }, &key, &key)
 }
 
 /// A certificate for server and client authentication.
-pub(super) fn leaf(random: Random, ca: &Issuer, request: &Request) -> KeyPair {
-    let key = PrivateKey::generate(random);
+pub(super) fn leaf(run: &mut dyn Run, ca: &Issuer, request: &Request) -> KeyPair {
+    let key = PrivateKey::generate(run);
     let names = &request.names;
     let mut extensions = vec![
         extension(x509::BASIC_CONSTRAINTS, true, |writer| writer.write_sequence(|_| {})),
@@ -70,10 +69,10 @@ pub(super) fn leaf(random: Random, ca: &Issuer, request: &Request) -> KeyPair {
         validity: [request.not_before, request.leaf_not_after.min(ca.certificate.not_after)],
         extensions: &extensions,
     };
-    sign(random, &template, &key, &ca.key)
+    sign(run, &template, &key, &ca.key)
 }
 
-fn sign(random: Random, template: &Template<'_>, key: &PrivateKey, issuer_key: &PrivateKey) -> KeyPair {
+fn sign(run: &mut dyn Run, template: &Template<'_>, key: &PrivateKey, issuer_key: &PrivateKey) -> KeyPair {
     let write_algorithm = |writer: DERWriter<'_>| {
         writer.write_sequence(|algorithm| write_oid(algorithm.next(), x509::ECDSA_WITH_SHA256));
     };
@@ -81,7 +80,7 @@ fn sign(random: Random, template: &Template<'_>, key: &PrivateKey, issuer_key: &
         writer.write_sequence(|fields| {
             // Version 3 is encoded as 2.
             fields.next().write_tagged(Tag::context(0), |version| version.write_u8(2));
-            fields.next().write_bigint_bytes(&serial_number(random), true);
+            fields.next().write_bigint_bytes(&serial_number(run), true);
             write_algorithm(fields.next());
             fields.next().write_der(template.issuer);
             fields.next().write_sequence(|times| template.validity.iter().for_each(|time| time.write(times.next())));
@@ -104,8 +103,8 @@ fn sign(random: Random, template: &Template<'_>, key: &PrivateKey, issuer_key: &
 }
 
 /// 126 random bits after the bits `01`, which make the number positive and its length fixed.
-fn serial_number(random: Random) -> Vec<u8> {
-    let mut serial = random.bytes(16);
+fn serial_number(run: &mut dyn Run) -> Vec<u8> {
+    let mut serial = run.random_bytes(16);
     serial[0] = serial[0] & 0x3f | 0x40;
     serial
 }

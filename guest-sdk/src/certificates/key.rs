@@ -5,9 +5,9 @@ use p256::ecdsa::{Signature, SigningKey, VerifyingKey};
 use sha2::{Digest, Sha256};
 use yasna::{ASN1Result, BERReader, DERWriter, Tag};
 
+use super::Run;
 use super::x509::{self, EC_PUBLIC_KEY, P256, write_oid};
 use crate::Result;
-use crate::random::Random;
 
 const PKCS8_LABEL: &str = "PRIVATE KEY";
 const SEC1_LABEL: &str = "EC PRIVATE KEY";
@@ -19,10 +19,10 @@ pub(super) struct PrivateKey(SigningKey);
 pub(super) struct PublicKey(VerifyingKey);
 
 impl PrivateKey {
-    pub(super) fn generate(random: Random) -> Self {
+    pub(super) fn generate(run: &mut dyn Run) -> Self {
         // About one in 2^32 candidates is not below the order of the curve.
         loop {
-            if let Ok(key) = SigningKey::from_slice(&random.bytes(SCALAR_BYTES)) {
+            if let Ok(key) = SigningKey::from_slice(&run.random_bytes(SCALAR_BYTES)) {
                 return Self(key);
             }
         }

@@ -12,6 +12,7 @@ use crate::state::State;
 
 mod clock;
 mod cluster;
+mod credentials;
 mod http;
 mod instance;
 pub(crate) mod log;
@@ -19,10 +20,15 @@ pub(crate) mod metrics;
 pub(crate) mod patches;
 mod random;
 mod review;
+mod script;
 mod settings;
 pub(crate) mod snapshots;
 pub(crate) mod values;
 pub(crate) mod wasi;
+
+pub(crate) const SCRIPT: &str = "script";
+/// Interfaces that need no grant and are always linked. They only compute, from their arguments and the input of the call.
+pub(crate) const GRANT_FREE: [&str; 3] = ["certificates", "password-hashes", SCRIPT];
 
 /// What the sandbox needs to know of a capability.
 struct Capability {
@@ -53,10 +59,12 @@ fn of(interface: Interface) -> Capability {
 
 impl types::Host for State {}
 
-/// A linker that has these interfaces and no other.
+/// A linker that has these interfaces, those of [`GRANT_FREE`], and no other.
 pub(crate) fn linker(engine: &wasmtime::Engine, interfaces: &BTreeSet<Interface>) -> wasmtime::Result<Linker<State>> {
     let mut linker = Linker::new(engine);
     types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
+    credentials::link(&mut linker)?;
+    script::link(&mut linker)?;
     for &interface in interfaces {
         (of(interface).link)(&mut linker)?;
     }

@@ -22,12 +22,16 @@ use crate::config::Compiler;
 use crate::error::{LoadError, SandboxError, seconds};
 use crate::inspect::{self, Scan};
 use crate::machine;
+use crate::script;
 use crate::share::Share;
 use crate::text::shown;
 
 mod cache;
+mod shared;
 
 use cache::Cache;
+pub(crate) use shared::Code;
+use shared::Interpreters;
 
 /// Components up to this size are first tried in a small compiler, so that they do not wait behind large ones.
 const SMALL_COMPONENT_BYTES: usize = 4 << 20;
@@ -59,6 +63,7 @@ pub(crate) struct ComponentCompiler {
 struct Tools {
     engine: Engine,
     cache: Option<Cache>,
+    interpreters: Interpreters,
 }
 
 /// What a workshop makes.
@@ -66,6 +71,18 @@ pub(crate) struct Made {
     pub(crate) digest: String,
     pub(crate) scan: Scan,
     pub(crate) compiled: Component,
+    /// Keeps the machine code available to other scripts.
+    pub(crate) code: Code,
+    /// Empty unless it is a script component.
+    pub(crate) script: Arc<[u8]>,
+}
+
+/// Bytes to compile, and the place for their machine code.
+struct Job {
+    wasm: Arc<Vec<u8>>,
+    /// Of `wasm`, in hexadecimal.
+    digest: String,
+    code: Code,
 }
 
 /// The order to a child, one line of JSON before the component.
@@ -83,7 +100,7 @@ impl ComponentCompiler {
             }
             opened => opened?,
         };
-        let tools = Arc::new(Tools { engine, cache });
+        let tools = Arc::new(Tools { engine, cache, interpreters: Interpreters::default() });
         Ok(Self { tools, compiler })
     }
 
@@ -93,21 +110,15 @@ impl ComponentCompiler {
         limits: &Arc<GuestLimits>,
         share: &Share,
     ) -> Result<Made, LoadError> {
-        let wasm = Arc::new(wasm);
-        let looked = {
-            let (tools, wasm, limits) = (Arc::clone(&self.tools), Arc::clone(&wasm), Arc::clone(limits));
-            off_thread(share, move || tools.look(&wasm, &limits)).await?
+        let Looked { scan, digest, script, job } = {
+            let (tools, limits) = (Arc::clone(&self.tools), Arc::clone(limits));
+            off_thread(share, move || tools.look(wasm, &limits)).await?
         };
-        let Looked { scan, digest, kept } = looked;
-        let compiled = match kept {
-            Some(compiled) => compiled,
-            None => {
-                let artefact = self.compile(&wasm, limits, share).await?;
-                let (tools, digest) = (Arc::clone(&self.tools), digest.clone());
-                off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await?
-            }
+        let compiled = match job.code.get() {
+            Some(compiled) => compiled.clone(),
+            None => self.compile(&job, limits, share).await?,
         };
-        Ok(Made { digest: format!("sha256:{digest}"), scan, compiled })
+        Ok(Made { digest, scan, compiled, code: job.code, script })
     }
 
     /// Compiles a component of our own, which need not speak the contract and need not fit into the limits of those that
@@ -127,20 +138,18 @@ impl ComponentCompiler {
         if let Some(kept) = kept {
             return Ok(kept);
         }
-        let artefact = self.compile(&Arc::new(wasm.to_vec()), limits, share).await?;
-        let tools = Arc::clone(&self.tools);
-        off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
+        self.compile(&Job { wasm: Arc::new(wasm.to_vec()), digest, code: Code::default() }, limits, share).await
     }
 
-    async fn compile(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
-        if wasm.len() <= SMALL_COMPONENT_BYTES {
+    async fn compile(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
+        if job.wasm.len() <= SMALL_COMPONENT_BYTES {
             let small = GuestLimits {
                 compile_memory_bytes: limits.compile_memory_bytes.min(MemoryBudget::SMALL_COMPILER_BYTES),
                 compile_cpu_s: limits.compile_cpu_s.min(SMALL_CPU_S),
                 ..limits.clone()
             };
             let _slot = share.slot(|pools| &pools.small_compilers).await;
-            match self.attempt(wasm, &small, share).await {
+            match self.compile_once(job, &small, share).await {
                 Err(LoadError::CompileTime { clock: "CPU", .. }) if small.compile_cpu_s < limits.compile_cpu_s => {}
                 // Lack of address space shows in several ways, such as a panic when a thread cannot start.
                 Err(LoadError::CompilerDied { .. } | LoadError::Compile { .. } | LoadError::Compiler { .. })
@@ -149,7 +158,17 @@ impl ComponentCompiler {
             }
         }
         let _slot = share.slot(|pools| &pools.large_compilers).await;
-        self.attempt(wasm, limits, share).await
+        self.compile_once(job, limits, share).await
+    }
+
+    /// Callers hold a compiler slot. So a load waits only for a running compiler, never for another namespace's queue.
+    async fn compile_once(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
+        let compile = || async {
+            let artefact = self.attempt(&job.wasm, limits, share).await?;
+            let (tools, digest) = (Arc::clone(&self.tools), job.digest.clone());
+            off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
+        };
+        job.code.get_or_try_init(compile).await.cloned()
     }
 
     async fn attempt(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
@@ -260,20 +279,33 @@ async fn off_thread<T: Send + 'static>(
 /// What is known of a component before it is compiled.
 struct Looked {
     scan: Scan,
+    /// `sha256:…` of the whole component.
     digest: String,
-    kept: Option<Component>,
+    script: Arc<[u8]>,
+    job: Job,
 }
 
 impl Tools {
-    fn look(&self, wasm: &[u8], limits: &GuestLimits) -> Result<Looked, LoadError> {
-        let scan = inspect::scan(wasm, limits)?;
-        let digest = hex::encode(Sha256::digest(wasm));
-        let kept = self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest));
-        if kept.is_none() {
-            // What is in the cache was valid when it was put there.
-            inspect::validate(wasm)?;
+    fn look(&self, mut wasm: Vec<u8>, limits: &GuestLimits) -> Result<Looked, LoadError> {
+        let scan = inspect::scan(&wasm, limits)?;
+        let split = script::split(&wasm).map(|(interpreter, source)| (interpreter.len(), Arc::<[u8]>::from(source)));
+        let section = split.as_ref().map(|(at, _)| wasm.split_off(*at)).unwrap_or_default();
+        let hasher = Sha256::new_with_prefix(&wasm);
+        let digest = hex::encode(hasher.clone().finalize());
+        let code = if split.is_some() { self.interpreters.code(&digest) } else { Code::default() };
+        if !code.initialized() {
+            match self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest)) {
+                // It was valid when it was cached. If another load was faster, its code is used.
+                Some(kept) => drop(code.set(kept)),
+                None => inspect::validate(&wasm)?,
+            }
         }
-        Ok(Looked { scan, digest, kept })
+        Ok(Looked {
+            scan,
+            digest: format!("sha256:{}", hex::encode(hasher.chain_update(section).finalize())),
+            script: split.map(|(_, source)| source).unwrap_or_default(),
+            job: Job { wasm: Arc::new(wasm), digest, code },
+        })
     }
 }
 

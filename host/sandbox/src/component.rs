@@ -1,6 +1,6 @@
 //! From bytes to a component that is described, and from there to one that is linked.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use barbless_domain::grant::{self, Grant, Interface};
@@ -14,7 +14,7 @@ use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Li
 
 use crate::binding_options;
 use crate::capability;
-use crate::compile::ComponentCompiler;
+use crate::compile::{Code, ComponentCompiler};
 use crate::config::Config;
 use crate::contract::{
     self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
@@ -78,11 +78,21 @@ struct Loaded {
     imports: Vec<String>,
     exports: Vec<String>,
     interfaces: BTreeSet<Interface>,
+    /// Linked even if they are not granted: see [`Scan::optional`](crate::inspect::Scan::optional).
+    optional: BTreeSet<Interface>,
     worlds: BTreeSet<World>,
     hooks: Vec<HookDeclaration>,
     process_names: Vec<String>,
     describe_log: Vec<LogLine>,
     compiled: wasmtime::component::Component,
+    _code: Code,
+    script: Arc<[u8]>,
+}
+
+impl Loaded {
+    fn linked_interfaces(&self) -> BTreeSet<Interface> {
+        &self.interfaces | &self.optional
+    }
 }
 
 impl Component {
@@ -132,6 +142,16 @@ impl Component {
     #[must_use]
     pub fn has_only_unbound_hooks(&self) -> bool {
         self.0.hooks.is_empty() && !self.0.process_names.is_empty()
+    }
+
+    pub(crate) fn script(&self) -> &Arc<[u8]> {
+        &self.0.script
+    }
+
+    /// Whether it imports `cluster` or `http`.
+    pub(crate) fn makes_requests(&self) -> bool {
+        let imports = |interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
+        [Interface::Cluster, Interface::Http].iter().any(imports)
     }
 
     pub(crate) fn process_names(&self) -> &[String] {
@@ -262,15 +282,19 @@ impl Sandbox {
             imports: made.scan.imports,
             exports: made.scan.exports,
             interfaces: made.scan.interfaces,
+            optional: made.scan.optional,
             worlds: made.scan.worlds,
             hooks: Vec::new(),
             process_names: Vec::new(),
             describe_log: Vec::new(),
             compiled: made.compiled,
+            _code: made.code,
+            script: made.script,
         };
         // Not by a lane: a component belongs to no application yet. An application loads one at a time.
         let _slot = self.share.slot(|pools| &pools.runs).await;
-        let (sandbox, state) = (self.clone(), State::new(Access::Log, Arc::clone(&self.limits), &self.share));
+        let (sandbox, state) =
+            (self.clone(), State::new(Access::Log, Arc::clone(&self.limits), &self.share, &loaded.script));
         let clock = Arc::clone(&state.clock);
         let describe = async move { sandbox.describe(&mut loaded, state).await.map(|()| Component(Arc::new(loaded))) };
         self.share.run(clock, describe).await
@@ -279,7 +303,8 @@ impl Sandbox {
     /// Links a component for the grant of an application.
     ///
     /// Only interfaces that the component imports and that are granted are in the linker, so that one that is not
-    /// granted is not merely refused but absent.
+    /// granted is not merely refused but absent. The exception is an interpreter's `cluster` and `http`: without a grant,
+    /// each call is denied.
     ///
     /// # Errors
     /// [`PrepareError::NotGranted`] with the name of the import and the grant to add.
@@ -295,14 +320,16 @@ impl Sandbox {
                 .into_result()
                 .map_err(|denial| PrepareError::NotGranted { import: component.import_of(interface), denial })?;
         }
+        let denial = |interface| grant::allows(application, grant, grant::Request::Link(interface)).into_result().err();
+        let denied = BTreeMap::from_iter(component.0.optional.iter().filter_map(|&it| Some((it, denial(it)?))));
         let link = |source: wasmtime::Error| PrepareError::Link { source: source.into() };
-        let linker = self.linker(&component.0.interfaces).map_err(link)?;
+        let linker = self.linker(&component.0.linked_interfaces()).map_err(link)?;
         let pre = linker.instantiate_pre(&component.0.compiled).map_err(link)?;
         let exports = exports(&component.0.compiled);
         let machine = Arc::clone(&self.inner.machine);
         let lane = self.inner.lanes.of(application, machine.in_flight());
         let share = self.share.pools().share(application.namespace());
-        let linked = Linked { machine, lane, share, component: component.clone(), pre, exports };
+        let linked = Linked { machine, lane, share, component: component.clone(), pre, exports, denied };
         Ok(Prepared::new(linked, Arc::clone(&self.limits)))
     }
 
@@ -319,7 +346,7 @@ impl Sandbox {
 
     async fn describe(&self, loaded: &mut Loaded, state: State) -> Result<(), LoadError> {
         let misfit = |error: &wasmtime::Error| LoadError::WrongContract { what: shown(&format!("{error:#}"), 1024) };
-        let linker = self.linker(&loaded.interfaces).map_err(|error| misfit(&error))?;
+        let linker = self.linker(&loaded.linked_interfaces()).map_err(|error| misfit(&error))?;
         let pre = linker.instantiate_pre(&loaded.compiled).map_err(|error| misfit(&error))?;
         let machine = &self.inner.machine;
         let clock = Arc::clone(&state.clock);

@@ -22,6 +22,11 @@ pub(crate) mod external {
     wasmtime::component::bindgen!({ path: "wit", world: "external", imports: { default: async | trappable } });
 }
 
+/// The imports that compute on another thread.
+pub(crate) mod credentials {
+    wasmtime::component::bindgen!({ path: "wit", world: "credentials", imports: { default: async | trappable } });
+}
+
 /// The files of `wit/`, for tools that generate bindings.
 pub const WIT_FILES: [(&str, &str); 13] = {
     macro_rules! files {

@@ -18,6 +18,12 @@ pub type PendingResponse<'a> = Pin<Box<dyn Future<Output = Response> + Send + 'a
 pub trait Responder: Sync {
     /// Answers one request. It must check the grant.
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a>;
+
+    /// Internal. All that must be granted for a request whose interface is not, if that is more than the interface.
+    #[doc(hidden)]
+    fn missing_grant(&self, _request: &Request) -> Option<String> {
+        None
+    }
 }
 
 /// Answers from the exchanges of an earlier run.

@@ -8,10 +8,12 @@ use barbless_domain::limits::GuestLimits;
 use semver::Version;
 use wasmparser::{Chunk, Encoding, Parser, Payload, Validator, WasmFeatures};
 
+use crate::capability::{GRANT_FREE, SCRIPT};
 use crate::component::World;
 use crate::contract;
 use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
 use crate::process;
+use crate::script;
 use crate::text::shown;
 
 /// Modules and components inside of a component; interpreters have about fifty.
@@ -28,7 +30,10 @@ const WASI_PACKAGES: [&str; 6] = ["cli", "clocks", "filesystem", "io", "random",
 pub(crate) struct Scan {
     pub(crate) imports: Vec<String>,
     pub(crate) exports: Vec<String>,
+    /// Interfaces that must be granted.
     pub(crate) interfaces: BTreeSet<Interface>,
+    /// Imports of an interpreter that its program may never call. Without a grant, each call is denied.
+    pub(crate) optional: BTreeSet<Interface>,
     pub(crate) worlds: BTreeSet<World>,
 }
 
@@ -45,6 +50,9 @@ pub(crate) fn scan(wasm: &[u8], limits: &GuestLimits) -> Result<Scan, LoadError>
     }
     let mut walk = Walk::default();
     walk.all(wasm, limits)?;
+    if let Some((_, source)) = script::split(wasm) {
+        bounded("bytes of script", source.len() as u64, script::SOURCE_BYTES)?;
+    }
     classify(walk.imports, walk.exports)
 }
 
@@ -76,7 +84,7 @@ pub struct Facts {
 /// # Errors
 /// [`LoadError`] for everything that is wrong with its outside.
 pub fn facts(wasm: &[u8], limits: &GuestLimits) -> Result<Facts, LoadError> {
-    let Scan { imports, exports, interfaces, worlds } = scan(wasm, limits)?;
+    let Scan { imports, exports, interfaces, worlds, .. } = scan(wasm, limits)?;
     let mut declared = Vec::new();
     let mut bytes = 0;
     for payload in Parser::new(0).parse_all(wasm) {
@@ -205,6 +213,9 @@ fn classify(imports: Vec<String>, exports: Vec<String>) -> Result<Scan, LoadErro
         }
         scan.imports.push(import);
     }
+    if scan.imports.iter().any(|import| matches!(contract_name(import), Some((SCRIPT, Spoken::Ours)))) {
+        scan.optional.extend([Interface::Cluster, Interface::Http].iter().filter_map(|it| scan.interfaces.take(it)));
+    }
     let mut newer = None;
     for export in &exports {
         match contract_name(export) {
@@ -229,11 +240,11 @@ fn classify(imports: Vec<String>, exports: Vec<String>) -> Result<Scan, LoadErro
     Ok(scan)
 }
 
-/// The interface that an import needs granted; none for one that has only types.
+/// The interface that an import needs granted; none for one that has only types or needs no grant.
 fn import_interface(import: &str) -> Result<Option<Interface>, LoadError> {
     let unknown = || Err(LoadError::UnknownImport { import: shown(import, 256) });
     match contract_name(import) {
-        Some(("types", Spoken::Ours)) => return Ok(None),
+        Some((name, Spoken::Ours)) if name == "types" || GRANT_FREE.contains(&name) => return Ok(None),
         Some((name, Spoken::Ours)) => {
             return match Interface::parse(name).filter(|&interface| interface != Interface::Wasi) {
                 Some(interface) => Ok(Some(interface)),
@@ -276,9 +287,11 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
         // A later patch of the same minor may use what this host does not have, under names that it knows.
         let known = interface == "types"
             || Interface::parse(interface).is_some()
+            || GRANT_FREE.contains(&interface)
             || World::ALL.into_iter().any(|world| world.as_str() == interface);
         match interface {
             "cluster" | "http" | process::INTERFACE if version.patch == 0 => Spoken::Other,
+            _ if GRANT_FREE.contains(&interface) && version.patch < 2 => Spoken::Other,
             _ if known || interface == process::INTERFACE || version.patch <= patch => Spoken::Ours,
             _ => Spoken::Newer,
         }

@@ -241,7 +241,8 @@ impl Filter {
     /// An instance with the program compiled.
     fn fresh(&self, task: &BlockingTask) -> Result<Warm, JqError> {
         let evaluator = &*self.evaluator;
-        let mut store = evaluator.machine.store(State::new(Access::Log, Arc::clone(&self.guest), &self.share));
+        let mut store =
+            evaluator.machine.store(State::new(Access::Log, Arc::clone(&self.guest), &self.share, &Arc::default()));
         let clock = Arc::clone(&store.data().clock);
         let made = evaluator.machine.drive_here(task, &clock, evaluator.pre.instantiate_async(&mut store));
         let jq = match made {

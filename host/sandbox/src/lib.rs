@@ -11,6 +11,8 @@
 pub mod config;
 pub mod error;
 pub mod jq;
+#[doc(hidden)]
+pub mod script;
 pub mod share;
 
 mod binding_options;

@@ -314,6 +314,12 @@ impl CallClock {
         self.extension_ns.fetch_add(u64::try_from(waited.as_nanos()).unwrap_or(0), Ordering::Relaxed);
     }
 
+    /// Adds CPU time that another thread used for this call. Called on the thread that polls the call.
+    pub(crate) fn charge(&self, used: Duration) -> Result<(), Stop> {
+        self.spent_ns.fetch_add(u64::try_from(used.as_nanos()).unwrap_or(0), Ordering::Relaxed);
+        self.check()
+    }
+
     pub(crate) fn cpu_time(&self) -> Duration {
         Duration::from_nanos(self.spent_ns.load(Ordering::Relaxed))
     }

@@ -1,9 +1,10 @@
 //! A component that is linked for one grant, and the calls that it can be asked for.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::external::Exchange;
-use barbless_domain::grant::Interface;
+use barbless_domain::external::{Exchange, Request, Response};
+use barbless_domain::grant::{Denial, Interface};
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
@@ -47,6 +48,8 @@ pub(crate) struct Linked {
     pub(crate) component: Component,
     pub(crate) pre: InstancePre<State>,
     pub(crate) exports: Exports,
+    /// The imports of an interpreter that are not granted.
+    pub(crate) denied: BTreeMap<Interface, Denial>,
 }
 
 /// Places of the functions of the component.
@@ -155,16 +158,24 @@ impl Prepared {
     /// Runs a hook whose `cluster` and `http` requests go to a responder, and returns them with their responses. The run
     /// holds no permit while it waits for one, and that time counts towards its wall-clock limit.
     pub async fn run_with(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> (RunOutcome, Vec<Exchange>) {
-        let Linked { lane, share, component, .. } = &*self.linked;
-        let makes_requests = [Interface::Cluster, Interface::Http].iter().any(|it| component.interfaces().contains(it));
-        let _waiting = if makes_requests { Some(lane.waiting_permit(share).await) } else { None };
+        let Linked { lane, share, component, denied, .. } = &*self.linked;
+        let makes_requests = component.makes_requests();
+        let may_wait =
+            makes_requests && [Interface::Cluster, Interface::Http].iter().any(|it| !denied.contains_key(it));
+        let _waiting = if may_wait { Some(lane.waiting_permit(share).await) } else { None };
         let mut permit = Some(lane.permit(share).await);
-        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits), share);
+        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits), share, component.script());
         let (outbox, inbox) = makes_requests.then(|| mpsc::channel(1)).unzip();
         state.requests.outbox = outbox;
         let serve = async {
             let Some(mut inbox) = inbox else { return std::future::pending().await };
             while let Some((request, reply)) = inbox.recv().await {
+                let interface = if matches!(request, Request::Http(_)) { Interface::Http } else { Interface::Cluster };
+                if let Some(denial) = denied.get(&interface) {
+                    let why = responder.missing_grant(&request).unwrap_or_else(|| format!("{denial}; {}", denial.hint));
+                    let _ = reply.send(Response::Denied(why));
+                    continue;
+                }
                 drop(permit.take());
                 let response = responder.respond(&request).await;
                 permit = Some(lane.permit(share).await);
@@ -288,9 +299,9 @@ impl Prepared {
             let answer = Err(CallError::NotExported { export });
             return CallOutcome { answer, log: Vec::new(), usage: Usage::default() };
         };
-        let Linked { lane, share, .. } = &*self.linked;
+        let Linked { lane, share, component, .. } = &*self.linked;
         let _permit = lane.permit(share).await;
-        let state = State::new(access, Arc::clone(&self.limits), share);
+        let state = State::new(access, Arc::clone(&self.limits), share, component.script());
         let (Self { linked, limits }, clock) = (self.clone(), Arc::clone(&state.clock));
         let work = async move {
             let clock = Arc::clone(&state.clock);

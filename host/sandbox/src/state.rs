@@ -45,12 +45,14 @@ pub(crate) struct State {
     pub(crate) wasi: Option<Box<Wasi>>,
     pub(crate) random: Option<Box<ChaCha20Rng>>,
     pub(crate) requests: Requests,
+    pub(crate) script: Arc<[u8]>,
+    pub(crate) share: Share,
     host_calls: u64,
     handles: u32,
 }
 
 impl State {
-    pub(crate) fn new(access: Access, limits: Arc<GuestLimits>, share: &Share) -> Self {
+    pub(crate) fn new(access: Access, limits: Arc<GuestLimits>, share: &Share, script: &Arc<[u8]>) -> Self {
         let clock = Arc::new(CallClock::start(&limits));
         let values = match &access {
             Access::Run(input) => Document::new(Arc::clone(&input.values)),
@@ -72,6 +74,8 @@ impl State {
             wasi: None,
             random: None,
             requests: Requests::default(),
+            script: Arc::clone(script),
+            share: share.clone(),
             host_calls: 0,
             handles: 0,
         }

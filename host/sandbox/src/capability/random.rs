@@ -20,7 +20,7 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl State {
     /// The generator of this run.
-    fn random(&mut self) -> &mut ChaCha20Rng {
+    pub(super) fn random(&mut self) -> &mut ChaCha20Rng {
         let seed = match &self.access {
             Access::Run(input) => input.seed,
             Access::Instance(_) | Access::Log => [0; 32],

@@ -74,7 +74,24 @@ const IMPORTS: &[(&str, &str, &str, &str)] = &[
     ("wasi_u64", "wasi:random/random@0.2.3", "get-random-u64", "(result i64)"),
     ("wasi_bytes", "wasi:random/random@0.2.3", "get-random-bytes", "(param i64 i32)"),
     ("random_bytes", "random", "bytes", "(param i32 i32)"),
+    ("source", "script", "source", "(param i32)"),
+    ("api_versions", "cluster", "api-versions", "(param i32)"),
+    ("ensure_certificates", "certificates", "ensure", "(param i32 i32)"),
+    ("ensure_hash", "password-hashes", "ensure", "(param i32 i32 i32 i32 i32 i32)"),
+    ("verify_hash", "password-hashes", "verify", "(param i32 i32 i32 i32 i32)"),
 ];
+
+/// A world with all imports of the current contract.
+const CURRENT: &str = "
+package test:guests;
+
+world current {
+    include barbless:hooks/hook-component@0.1.2;
+    include barbless:hooks/external@0.1.2;
+    include barbless:hooks/credentials@0.1.2;
+    include barbless:hooks/interpreter@0.1.2;
+}
+";
 
 /// The part of WASI 0.2 that guests of these tests use, and a world with it.
 const WASI: &str = r#"
@@ -184,6 +201,11 @@ impl Guest {
         Self { world: "wasi-hook", ..self }
     }
 
+    /// The same for the current contract, with the interfaces that 0.1.0 lacks.
+    pub(crate) fn current(self) -> Self {
+        Self { world: "current", ..self }
+    }
+
     /// The body gives the address of the result itself.
     pub(crate) fn raw(mut self, body: &str) -> Self {
         body.clone_into(&mut self.body);
@@ -248,7 +270,7 @@ impl Guest {
                 let _ = writeln!(imports, r#"(import "{module}" "{function}" (func ${name} {signature}))"#);
             }
         }
-        let hooks = if matches!(self.world, "hook-component" | "wasi-hook") {
+        let hooks = if matches!(self.world, "hook-component" | "wasi-hook" | "current") {
             format!(
                 r#"(func (export "barbless:hooks/hooks@0.1.0#describe") (result i32) {describe})
                 (func (export "barbless:hooks/hooks@0.1.0#run")
@@ -283,7 +305,7 @@ impl Guest {
 
     /// The core module.
     pub(crate) fn module(&self) -> Vec<u8> {
-        let wat = self.wat();
+        let wat = if self.world == "current" { self.wat().replace("@0.1.0", "@0.1.2") } else { self.wat() };
         wat::parse_str(&wat).unwrap_or_else(|error| panic!("{error}\n{wat}"))
     }
 
@@ -298,10 +320,12 @@ impl Guest {
 pub(crate) fn component(module: &[u8], world: &str) -> Vec<u8> {
     let mut resolve = Resolve::default();
     // The released contract, so that these tests also show that its components keep running.
-    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit/released/0.1.0");
+    let wit = if world == "current" { "../../wit" } else { "../../wit/released/0.1.0" };
+    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join(wit);
     let (package, _) = resolve.push_dir(wit).expect("the contract parses");
     let package = match world {
         "wasi-hook" => resolve.push_str("wasi.wit", WASI).expect("the part of WASI parses"),
+        "current" => resolve.push_str("current.wit", CURRENT).expect("the world parses"),
         _ => package,
     };
     let world = resolve.select_world(&[package], Some(world)).expect("the world is there");

@@ -213,6 +213,11 @@ fn every_interface_of_the_contract_has_a_policy() {
             if interface.functions.is_empty() && name == "types" {
                 continue;
             }
+            // These only compute, from their arguments and the input of the call.
+            if ["certificates", "password-hashes", "script"].contains(&name.as_str()) {
+                assert!(Interface::parse(&name).is_none(), "stored grants do not name '{name}'");
+                continue;
+            }
             functions += interface.functions.len();
             let policy = Interface::parse(&name);
             assert!(policy.is_some(), "interface '{name}' has no entry in domain::grant::Interface");

@@ -11,10 +11,12 @@ mod guest;
 mod host;
 
 mod compiling;
+mod credentials;
 mod fairness;
 mod jq;
 mod limits;
 mod loading;
 mod runs;
+mod scripts;
 mod wasi;
 mod worlds;
