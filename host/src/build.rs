@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 mod cargo;
 mod component;
 mod error;
+mod lines;
 mod manifest;
 mod program;
 mod sources;
@@ -135,7 +136,12 @@ pub fn build_crate(dir: &Path, out: &Path, options: &Options) -> Result<Built, B
     };
     let _lock = options.target_dir.as_ref().and_then(|_| lock(&target_dir));
     let module = compile(&run, target, &search_path(options))?;
-    let mut component = component::encode(&name, &read_bounded(&module)?)?;
+    let compiled = read_bounded(&module)?;
+    let source_lines = lines::table(&compiled, &sources::canonical(dir));
+    let mut component = component::encode(&name, &lines::strip(&compiled).unwrap_or(compiled))?;
+    if !source_lines.is_empty() {
+        component::add_section(&mut component, barbless_sandbox::trace::SECTION, source_lines.as_bytes());
+    }
     sources.stamp(&mut component, &module, &target_dir);
     component::put(out, &component)?;
     Ok(finished(name, out, &component, begun.elapsed(), false))
@@ -181,7 +187,8 @@ fn compile(run: &cargo::Run<'_>, chosen: Option<Target>, search_path: &OsStr) ->
     let bare = run.build(&toolchain::find(run.dir, search_path)?, Target::Bare);
     let why = match &bare {
         _ if chosen.is_some() => None,
-        Ok(module) => target::needs_wasi(&read_bounded(module)?),
+        // Debug information also names code that was not linked.
+        Ok(module) => lines::strip(&read_bounded(module)?).and_then(|it| target::needs_wasi(&it)),
         Err(BuildError::Compile { output, .. }) if target::dependency_failed(output, run.name) => {
             Some("has a dependency that does not compile for wasm32-unknown-unknown")
         }

@@ -87,6 +87,7 @@ struct Loaded {
     compiled: wasmtime::component::Component,
     _code: Code,
     script: Arc<[u8]>,
+    source_lines: String,
 }
 
 impl Loaded {
@@ -148,9 +149,13 @@ impl Component {
         &self.0.script
     }
 
+    pub(crate) fn source_lines(&self) -> &str {
+        &self.0.source_lines
+    }
+
     /// Whether it imports `cluster` or `http`.
     pub(crate) fn makes_requests(&self) -> bool {
-        let imports = |interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
+        let imports = |interface: &Interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
         [Interface::Cluster, Interface::Http].iter().any(imports)
     }
 
@@ -290,6 +295,7 @@ impl Sandbox {
             compiled: made.compiled,
             _code: made.code,
             script: made.script,
+            source_lines: made.scan.source_lines,
         };
         // Not by a lane: a component belongs to no application yet. An application loads one at a time.
         let _slot = self.share.slot(|pools| &pools.runs).await;

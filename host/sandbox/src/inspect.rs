@@ -15,6 +15,7 @@ use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
 use crate::process;
 use crate::script;
 use crate::text::shown;
+use crate::trace;
 
 /// Modules and components inside of a component; interpreters have about fifty.
 const NESTED_MAX: u64 = 500;
@@ -35,6 +36,8 @@ pub(crate) struct Scan {
     /// Imports of an interpreter that its program may never call. Without a grant, each call is denied.
     pub(crate) optional: BTreeSet<Interface>,
     pub(crate) worlds: BTreeSet<World>,
+    /// See [`trace`].
+    pub(crate) source_lines: String,
 }
 
 /// Looks at the outside of a component and counts its inside.
@@ -53,7 +56,7 @@ pub(crate) fn scan(wasm: &[u8], limits: &GuestLimits) -> Result<Scan, LoadError>
     if let Some((_, source)) = script::split(wasm) {
         bounded("bytes of script", source.len() as u64, script::SOURCE_BYTES)?;
     }
-    classify(walk.imports, walk.exports)
+    Ok(Scan { source_lines: walk.source_lines, ..classify(walk.imports, walk.exports)? })
 }
 
 /// Custom section in which the SDK repeats the declarations of hooks, one JSON object a line.
@@ -114,6 +117,7 @@ struct Walk {
     memory: u64,
     tables: u64,
     nested: u64,
+    source_lines: String,
 }
 
 impl Walk {
@@ -168,6 +172,10 @@ impl Walk {
                     self.tables = self.tables.saturating_add(table.ty.initial);
                 }
                 bounded(INITIAL_TABLES, self.tables, limits.table_elements)?;
+            }
+            Payload::CustomSection(section) if top && section.name() == trace::SECTION => {
+                let table = Some(section.data()).filter(|it| it.len() <= trace::TABLE_BYTES);
+                table.and_then(|it| str::from_utf8(it).ok()).unwrap_or_default().clone_into(&mut self.source_lines);
             }
             Payload::ComponentImportSection(section) if top => {
                 for import in section {

@@ -14,6 +14,8 @@ pub mod jq;
 #[doc(hidden)]
 pub mod script;
 pub mod share;
+#[doc(hidden)]
+pub mod trace;
 
 mod binding_options;
 mod capability;

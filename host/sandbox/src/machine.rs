@@ -53,6 +53,7 @@ pub(crate) fn settings(limits: &GuestLimits) -> wasmtime::Config {
         .memory_guaranteed_dense_image_size(64 << 20)
         .generate_address_map(true)
         .wasm_backtrace_details(wasmtime::WasmBacktraceDetails::Disable)
+        .wasm_backtrace_max_frames(std::num::NonZeroUsize::new(crate::trace::FRAMES_MAX))
         .max_wasm_stack(stack(limits))
         // The host's own frames are on the same stack as the guest's.
         .async_stack_size(stack(limits) + 1536 * 1024);

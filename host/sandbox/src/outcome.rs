@@ -6,8 +6,8 @@ use wasmtime::{PoolConcurrencyLimitError, Trap, WasmBacktrace};
 
 use crate::text::shown;
 
-/// Frames of a back-trace that are kept.
-const FRAMES_MAX: usize = 32;
+/// Frames of a back-trace without source lines that are kept. Stored runs have this many, and must replay identically.
+const FRAMES_MAX: usize = 20;
 /// Bytes of one frame.
 const FRAME_BYTES: usize = 256;
 /// Bytes of what the engine says about a trap.
@@ -108,28 +108,20 @@ fn untyped(message: &str) -> Option<Stop> {
 }
 
 fn backtrace(trace: &WasmBacktrace) -> Vec<String> {
-    let mut frames: Vec<String> = trace
-        .frames()
-        .iter()
-        .take(FRAMES_MAX)
-        .map(|frame| {
-            let name = frame.func_name().map_or_else(
-                || format!("function {}", frame.func_index()),
-                |name| {
-                    // A mangled name can unfold to something much longer.
-                    shown(&format!("{:#}", rustc_demangle::demangle(&shown(name, FRAME_BYTES))), FRAME_BYTES)
-                },
-            );
-            match frame.module_offset() {
-                Some(offset) => format!("{name} (+{offset:#x})"),
-                None => name,
-            }
-        })
-        .collect();
-    if trace.frames().len() > FRAMES_MAX {
-        frames.push(format!("… {} more", trace.frames().len() - FRAMES_MAX));
-    }
-    frames
+    let frames = trace.frames().iter().take(FRAMES_MAX).map(|frame| {
+        let name = frame.func_name().map_or_else(|| format!("function {}", frame.func_index()), demangled);
+        match frame.module_offset() {
+            Some(offset) => format!("{name} (+{offset:#x})"),
+            None => name,
+        }
+    });
+    frames.collect()
+}
+
+/// The name of a function, bounded and safe to show.
+pub(crate) fn demangled(name: &str) -> String {
+    // A mangled name can unfold to something much longer.
+    shown(&format!("{:#}", rustc_demangle::demangle(&shown(name, FRAME_BYTES))), FRAME_BYTES)
 }
 
 /// The error that a hook returned, bounded and safe to show.

@@ -27,6 +27,7 @@ use crate::process;
 use crate::share::Share;
 use crate::state::{Access, State};
 use crate::text::shown;
+use crate::trace;
 
 /// Warnings of `check-settings` that are kept.
 const WARNINGS_MAX: usize = 100;
@@ -197,7 +198,12 @@ impl Prepared {
         let returned = machine.drive(&clock, self.call_hook(&mut store, &input)).await;
         let mut state = store.into_data();
         let usage = state.usage();
-        let end = returned.unwrap_or_else(|error| outcome::failed(&error, &self.limits, state.panic.take()));
+        let end = returned.unwrap_or_else(|error| {
+            let mut end = outcome::failed(&error, &self.limits, state.panic.take());
+            state.flush_streams();
+            trace::record(&error, self.component(), &mut end, &state.log);
+            end
+        });
         let mut outcome = RunOutcome::new(end, usage);
         capability::record(&mut state, &mut outcome);
         (outcome, state.requests.exchanges)

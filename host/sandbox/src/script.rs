@@ -17,7 +17,7 @@ const CUSTOM_SECTION_ID: u8 = 0;
 /// Makes a component that runs `source` on `interpreter`.
 #[must_use]
 pub fn attach(interpreter: &[u8], source: &[u8]) -> Vec<u8> {
-    let name = [&leb128(SECTION.len()), SECTION.as_bytes()].concat();
+    let name = [leb128(SECTION.len()).as_slice(), SECTION.as_bytes()].concat();
     [interpreter, &[CUSTOM_SECTION_ID], &leb128(name.len() + source.len()), &name, source].concat()
 }
 

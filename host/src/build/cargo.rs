@@ -65,6 +65,10 @@ impl Run<'_> {
             }
         }
         let mut command = self.command(toolchain, target, &["build", "--lib", "--message-format", MESSAGES]);
+        // For stack traces; the component gets only a table of lines. Dependencies keep their profile.
+        for setting in [r#"debug="line-tables-only""#, "strip=false"] {
+            command.arg("--config").arg(format!(r#"profile.release.package."{}".{setting}"#, self.name));
+        }
         if matches!(toolchain, Toolchain::FromSource { .. }) {
             command.arg("-Zbuild-std=std,panic_abort");
         }

@@ -61,9 +61,12 @@ impl RunEnd {
             }
             Self::Trap { .. } => "the log lines before the trap are in the run record",
             Self::OutOfMemory { what, .. } if what == "stack" => "reduce the recursion; the stack size is fixed",
-            Self::TimedOut { .. } | Self::OutOfMemory { .. } => {
-                "reduce the work or data of one run, for example with a filter on its bindings"
+            Self::TimedOut { clock: Clock::Cpu, .. } => {
+                "look for an endless loop, starting at the end of the run's log; if the work is needed, reduce the data \
+                 of one run"
             }
+            Self::TimedOut { .. } => "look for a slow request or a long sleep, starting at the end of the run's log",
+            Self::OutOfMemory { .. } => "reduce the work or data of one run, for example with a filter on its bindings",
             Self::TooManyCalls { .. } => {
                 "make fewer host calls, for example by reading a whole snapshot or document at once"
             }

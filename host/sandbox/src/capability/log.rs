@@ -53,10 +53,15 @@ impl log::Host for State {
 impl State {
     /// Takes all log lines, those that standard streams began included.
     pub(crate) fn take_log(&self) -> Vec<LogLine> {
+        self.flush_streams();
+        self.log.take()
+    }
+
+    /// Logs the unfinished lines of the standard streams.
+    pub(crate) fn flush_streams(&self) {
         if let Some(wasi) = &self.wasi {
             wasi.flush();
         }
-        self.log.take()
     }
 }
 

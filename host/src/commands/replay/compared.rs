@@ -21,6 +21,11 @@ pub(super) struct Trace {
     pub(super) log: Vec<LogLine>,
 }
 
+/// A log without the stack at which a time limit stopped the run.
+fn repeatable(log: &[LogLine]) -> Vec<LogLine> {
+    log.iter().take_while(|line| line.message != barbless_sandbox::trace::STOPPED_AT).cloned().collect()
+}
+
 impl Trace {
     pub(super) fn of_record(record: &RunRecord) -> Self {
         Self {
@@ -28,7 +33,7 @@ impl Trace {
             operations: record.operations.iter().map(|(operation, _)| operation.clone()).collect(),
             values: record.values.clone(),
             metrics: record.metrics.clone(),
-            log: record.log.clone(),
+            log: repeatable(&record.log),
         }
     }
 
@@ -53,7 +58,7 @@ impl Trace {
             operations,
             values: outcome.values.clone(),
             metrics: outcome.metrics.clone(),
-            log: outcome.log.clone(),
+            log: repeatable(&outcome.log),
         }
     }
 }
