@@ -101,7 +101,8 @@ pub struct Cause {
 
 impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot {} {}: {} ({} {})", self.action, self.object, self.message, self.code, self.reason)
+        let status = format!("{} {}", self.code, self.reason);
+        write!(f, "cannot {} {}: {} ({})", self.action, self.object, self.message, status.trim_end())
     }
 }
 

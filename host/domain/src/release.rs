@@ -51,6 +51,7 @@ mod status;
 mod tests;
 pub mod tracking;
 mod unchanged;
+mod unquoted;
 mod workload;
 
 #[doc(hidden)]
@@ -73,6 +74,8 @@ pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure
 pub use removal::{RemovalInput, is_permanent, plan_removal, plan_test, why_kept};
 pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
+#[doc(hidden)]
+pub use unquoted::unquoted_values;
 
 use graph::{Graph, sort_for_install, sort_for_removal};
 use order::LateKinds;

@@ -247,7 +247,10 @@ fn of_lifecycle(app: &App) -> Status {
     let worst = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
     let event_hook = worst.map(|(hook, failing)| {
         let failure = again_and_again(failing.failure.clone(), hook, failing.times);
-        let message = format!("hook '{hook}': {}: {}", failure.reason, failure.message);
+        // The message of a failed run starts with the hook, and with the reason if the hook chose it.
+        let prefixes = [format!("hook '{hook}': "), format!("{}: ", failure.reason)];
+        let cause = prefixes.iter().fold(failure.message.as_str(), |rest, it| rest.strip_prefix(it).unwrap_or(rest));
+        let message = prefixes.concat() + cause;
         Blocker { reason: Code::HookFailed.as_str().to_owned(), message, hint: failure.hint, step: Step::Other }
     });
     let degraded = facts.degraded.iter().next().map(|((hook, binding), why)| Blocker {

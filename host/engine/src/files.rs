@@ -12,8 +12,10 @@ use crate::report::{Exit, Report};
 /// If it cannot be read, or is neither.
 pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
     let (place, text) = (path.display().to_string(), read_text(path)?);
-    barbless_yaml::from_str(&text, serde_saphyr::Options::default())
-        .map_err(|error| Report::new(Code::BadYaml.as_str(), error.to_string()).at(place))
+    barbless_yaml::from_str(&text, serde_saphyr::Options::default()).map_err(|error| Report {
+        hint: barbless_domain::package::document::unicode_space(&text),
+        ..Report::new(Code::BadYaml.as_str(), error.to_string()).at(place)
+    })
 }
 
 /// The same for a file that an argument names: what is wrong with its contents is wrong usage.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use barbless_domain::grant::needs::{self, permission_list};
 use barbless_domain::grant::{Grant, Interface};
+use barbless_domain::reason::Code;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::report::{Exit, Report};
 
@@ -56,6 +57,8 @@ impl Findings {
         let missing = found.granted;
         self.notes.extend(found.gaps.iter().map(|it| format!("note: {it}")));
         self.warnings.extend(found.warnings.iter().map(|it| format!("warning: {it}")));
+        self.errors
+            .extend(found.invalid_objects.iter().map(|it| format!("error[{}]: {it}", Code::BadManifest.as_str())));
         if !missing.is_empty() {
             self.errors.push(format!(
                 "error[NotGranted]: the manifest lacks these permissions; `barbless permissions --write` adds them:\n{}",

@@ -104,6 +104,7 @@ async fn missing(
             let (found, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
             all.granted.extend(found.granted);
             all.warnings.extend(found.warnings);
+            all.invalid_objects.extend(found.invalid_objects);
             all.gaps.extend(found.gaps.iter().map(|why| format!("permissions may be incomplete: {why}")));
             match result {
                 // Many charts refuse an upgrade when `lookup` finds no Secret of an earlier install.

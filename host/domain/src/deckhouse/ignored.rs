@@ -139,7 +139,17 @@ fn fields(package: &Package) -> Vec<String> {
         fields.extend(set.map(|pointer| format!("{}: {}", document.file, dotted(pointer))));
     }
     fields.extend(package.settings_schema.iter().chain(&package.values_schema).flat_map(Schema::unknown_keywords));
+    let misnamed = package.source.iter().filter_map(|(path, _)| path.strip_suffix(".yml").filter(|it| is_read(it)));
+    fields.extend(misnamed.map(|stem| format!("all of {stem}.yml (only {stem}.yaml is read)")));
     fields
+}
+
+/// Whether the file with this path and the extension `.yaml` is read.
+fn is_read(stem: &str) -> bool {
+    let is_conversion = stem.strip_prefix("openapi/conversions/v").is_some_and(|it| it.parse::<u32>().is_ok());
+    is_conversion
+        || matches!(stem, "package" | "module" | "values" | "changelog" | "Chart")
+        || matches!(stem, "openapi/settings" | "openapi/config-values" | "openapi/values")
 }
 
 /// A list of bounded length, or `None` if it is empty.

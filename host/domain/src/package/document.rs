@@ -52,15 +52,15 @@ impl Document {
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
         check_size(file, text, TEXT_BYTES)?;
         let mut document = Self::empty(file);
-        let blank = text.lines().all(|line| {
+        let blank = text.split(['\n', '\r']).all(|line| {
             let line = line.trim();
             line.is_empty() || line.starts_with('#') || line == "---"
         });
         if blank {
             return Ok(document);
         }
-        let node =
-            on_deep_stack(|| barbless_yaml::from_str(text, options())).map_err(|error| malformed(file, &error))?;
+        let node = on_deep_stack(|| barbless_yaml::from_str(text, options()))
+            .map_err(|error| malformed(file, text, &error))?;
         let mut problems = Vec::new();
         document.value = document.take(node, &mut String::new(), &mut problems);
         if problems.is_empty() { Ok(document) } else { Err(problems) }
@@ -72,8 +72,8 @@ impl Document {
     /// The text is malformed or larger than 5 MiB.
     pub fn parse_lenient(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
-        let nodes =
-            on_deep_stack(|| barbless_yaml::from_multiple(text, options())).map_err(|error| malformed(file, &error))?;
+        let nodes = on_deep_stack(|| barbless_yaml::from_multiple(text, options()))
+            .map_err(|error| malformed(file, text, &error))?;
         let mut document = Self::empty(file);
         for node in nodes {
             let value = document.take(node, &mut String::new(), &mut Vec::new());
@@ -176,7 +176,7 @@ fn options() -> Options {
     options
 }
 
-fn malformed(file: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
+fn malformed(file: &str, text: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
     let message = match error.without_snippet() {
         serde_saphyr::Error::MultipleDocuments { .. } => "has more than one YAML document; remove the `---`".to_owned(),
         error => plain(&error.to_string()),
@@ -184,7 +184,23 @@ fn malformed(file: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
     let mut problem = Problem::new(Code::MalformedYaml.as_str(), file, "", message);
     problem.line = error.location().map(|place| place.line());
     problem.column = error.location().map(|place| place.column());
+    problem.hint = unicode_space(text);
     vec![problem]
+}
+
+/// Internal. A remedy for text that has a no-break or another Unicode space where YAML needs an ASCII one.
+#[doc(hidden)]
+#[must_use]
+pub fn unicode_space(text: &str) -> Option<String> {
+    text.lines().zip(1..).find_map(|(line, number)| {
+        let (at, space) = line.char_indices().find(|(_, it)| it.is_whitespace() && !it.is_ascii())?;
+        let before = line.get(..at)?.trim();
+        let is_syntax = matches!(before, "" | "-") || (before.ends_with(':') && !before.contains('#'));
+        is_syntax.then(|| {
+            let name = if space == '\u{a0}' { "a no-break space" } else { "a Unicode space" };
+            format!("line {number} has {name} (U+{:04X}); replace it with an ordinary space", u32::from(space))
+        })
+    })
 }
 
 /// Merges maps recursively. Any other value, including `null`, replaces the earlier one.

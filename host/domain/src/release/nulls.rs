@@ -9,7 +9,7 @@ use crate::grant::is_built_in;
 use crate::identity::Gvk;
 
 /// Fields that are maps of strings wherever a built-in kind has a map of that name.
-const STRING_MAPS: [&str; 7] =
+pub(super) const STRING_MAPS: [&str; 7] =
     ["annotations", "labels", "matchLabels", "nodeSelector", "options", "userAnnotations", "volumeAttributes"];
 /// The same for maps of quantities.
 const QUANTITY_MAPS: [&str; 10] = [
@@ -30,23 +30,33 @@ const QUANTITY_MAPS: [&str; 10] = [
 pub(super) fn fill_empty_values(object: &mut Value) {
     let text = |field: &str| object[field].as_str().unwrap_or_default();
     let Ok(gvk) = Gvk::parse(text("apiVersion"), text("kind")) else { return };
-    let of_kind: &[&str] = match (gvk.group.as_str(), gvk.kind.as_str()) {
+    for pointer in string_maps_of(&gvk) {
+        if let Some(map) = object.pointer_mut(pointer) {
+            fill(map, "");
+        }
+    }
+    if has_regular_fields(&gvk) {
+        fill_nested(object);
+    }
+}
+
+/// Pointers to the maps of strings that are known by their place in this kind.
+pub(super) fn string_maps_of(gvk: &Gvk) -> impl Iterator<Item = &'static str> {
+    let of_kind: &'static [&'static str] = match (gvk.group.as_str(), gvk.kind.as_str()) {
         ("", "ConfigMap") => &["/data", "/binaryData"],
         ("", "Secret") => &["/data", "/stringData"],
         ("", "Service" | "ReplicationController") => &["/spec/selector"],
         ("storage.k8s.io", "StorageClass" | "VolumeAttributesClass") => &["/parameters"],
         _ => &[],
     };
-    for pointer in ["/metadata/labels", "/metadata/annotations"].iter().chain(of_kind) {
-        if let Some(map) = object.pointer_mut(pointer) {
-            fill(map, "");
-        }
-    }
+    ["/metadata/labels", "/metadata/annotations"].into_iter().chain(of_kind.iter().copied())
+}
+
+/// Whether the name of a field of this kind tells its type.
+pub(super) fn has_regular_fields(gvk: &Gvk) -> bool {
     // These embed schemas or opaque data, or use the same field names for other types.
     let is_irregular = gvk.is_definition() || gvk.group == "resource.k8s.io" || gvk.kind == "ControllerRevision";
-    if is_built_in(&gvk) && !is_irregular {
-        fill_nested(object);
-    }
+    is_built_in(gvk) && !is_irregular
 }
 
 fn fill(map: &mut Value, zero: &str) {

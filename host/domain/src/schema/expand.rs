@@ -58,6 +58,7 @@ const PLAIN: [&str; 31] = [
     "discriminator",
     "$ref",
 ];
+const TYPES: [&str; 7] = ["string", "integer", "number", "boolean", "array", "object", "null"];
 /// Keywords that are dropped: the dialect is fixed, and references never leave the file.
 const METADATA: [&str; 4] = ["$schema", "$id", "id", "$comment"];
 /// Places for definitions, dropped after expansion.
@@ -84,6 +85,25 @@ pub(super) fn expand(
             }
         }
         _ => Err(expander.problems),
+    }
+}
+
+/// The value of `type`, or the first item of its list, that names no type.
+fn unknown_type(value: &Value) -> Option<&Value> {
+    let names = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+    names.iter().find(|name| name.as_str().is_none_or(|it| !TYPES.contains(&it)))
+}
+
+/// The type that a name from a programming language, or a misspelled one, stands for.
+fn intended_type(name: &str) -> Option<&'static str> {
+    match name {
+        "str" | "text" => Some("string"),
+        "int" | "int32" | "int64" => Some("integer"),
+        "float" | "float64" | "double" => Some("number"),
+        "bool" => Some("boolean"),
+        "list" => Some("array"),
+        "dict" | "map" => Some("object"),
+        other => nearest(other, &TYPES),
     }
 }
 
@@ -156,6 +176,8 @@ impl Expander<'_> {
         for (key, value) in object {
             push(pointer, key);
             let name = key.as_str();
+            // That extension replaces the type.
+            let is_type = name == "type" && !object.contains_key("x-kubernetes-int-or-string");
             if name == "$ref" || DEFINITIONS.contains(&name) || (METADATA.contains(&name) && value.is_string()) {
                 // Expanded above, or no part of validation.
             } else if name == "additionalProperties" && value.is_boolean() {
@@ -172,6 +194,10 @@ impl Expander<'_> {
             } else if MANY.contains(&name) {
                 let value = self.many(value, pointer, depth);
                 expanded.insert(key.clone(), value);
+            } else if let Some(unknown) = Some(value).filter(|_| is_type).and_then(unknown_type) {
+                let message = format!("{unknown} is not a type; use one of {}", TYPES.join(", "));
+                let hint = unknown.as_str().and_then(intended_type).map(|it| format!("did you mean '{it}'?"));
+                self.report(Code::BadSchema.as_str(), pointer, message, hint);
             } else if name.starts_with("x-") || PLAIN.contains(&name) {
                 self.patterns += usize::from(name == "pattern");
                 expanded.insert(key.clone(), value.clone());

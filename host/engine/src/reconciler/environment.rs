@@ -55,6 +55,15 @@ impl Environment {
         }
     }
 
+    /// Explains why the API server is going to reject an object. For `lint`, which applies nothing, that is an error.
+    pub(crate) fn predict_rejection(&self, mut text: String) {
+        self.instance.redactor.redact(&mut text);
+        self.progress(format!("warning: {text}"));
+        if let Some(auto_grant) = self.instance.auto_grant.as_ref().filter(|it| it.purpose.is_survey()) {
+            auto_grant.findings().invalid_objects.insert(text);
+        }
+    }
+
     /// Logs a failure that does not stop the application, and writes a warning Event.
     pub(crate) async fn warn(&self, mut failure: Failure) {
         self.instance.redactor.redact_failure(&mut failure);

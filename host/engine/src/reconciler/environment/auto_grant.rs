@@ -34,6 +34,8 @@ pub struct Findings {
     pub granted: Vec<Permission>,
     /// The warnings of a survey about the package.
     pub warnings: BTreeSet<String>,
+    /// Why the API server would reject rendered objects.
+    pub invalid_objects: BTreeSet<String>,
     /// Why a survey may have missed permissions.
     pub gaps: BTreeSet<String>,
 }

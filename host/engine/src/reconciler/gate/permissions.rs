@@ -86,6 +86,7 @@ pub(crate) async fn checked_plan(
     missing: Vec<MissingPermission>,
 ) -> Result<Plan, Failure> {
     let id = &env.id;
+    input.rendered.iter().filter_map(release::unquoted_values).for_each(|text| env.predict_rejection(text));
     let scopes = scopes(env, &input).await?;
     let outside = RefCell::new(Vec::new());
     let note_outside = |target: &ObjectRef| {
