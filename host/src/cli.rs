@@ -152,6 +152,9 @@ pub struct Dev {
     /// Install, change a setting, delete (for a platform: disable all modules), print a summary, and exit.
     #[arg(long)]
     pub once: bool,
+    /// With --once, leave out Go and Python hooks that were never built. Default: build them, or fail.
+    #[arg(long, requires = "once")]
+    pub skip_unbuilt_hooks: bool,
     /// Namespace of the application.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,

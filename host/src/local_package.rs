@@ -34,6 +34,8 @@ pub(crate) struct Script {
     pub(crate) objects: Vec<Value>,
     /// What `--once` does once it is installed.
     pub(crate) change: Change,
+    /// The HTTP requests that `dev` allows.
+    pub(crate) grant: Map<String, Value>,
     /// Read by [`crate::local_platform::LocalPlatform`].
     #[serde(rename = "platform")]
     _platform: serde::de::IgnoredAny,
@@ -67,31 +69,36 @@ pub(crate) fn build_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
         let is_yaml = path.extension().is_some_and(|it| it == "yaml" || it == "yml");
         is_yaml && files::read_document(path).is_ok_and(|it| it.get("cases").is_some())
     };
-    build_with(
-        package,
-        ui,
-        package.join("tests").read_dir().into_iter().flatten().flatten().any(|it| is_cases(&it.path())),
-    )
+    let has_cases = package.join("tests").read_dir().into_iter().flatten().flatten().any(|it| is_cases(&it.path()));
+    build_with(package, ui, if has_cases { Unbuilt::Try } else { Unbuilt::Skip })
 }
 
 /// The same for commands that test or publish hooks: they also try those that were never built.
 pub(crate) fn build_all_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
-    build_with(package, ui, true)
+    build_with(package, ui, Unbuilt::Try)
 }
 
-fn build_with(package: &Path, ui: &Ui, tries_new: bool) -> Result<(), Report> {
+/// What a command does with Go and Python hooks that were never built.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unbuilt {
+    Skip,
+    /// Builds them, and warns if that fails.
+    Try,
+    Require,
+}
+
+pub(crate) fn build_with(package: &Path, ui: &Ui, unbuilt: Unbuilt) -> Result<(), Report> {
     // A build runs outside the sandbox, and a downloaded chart can contain sources and a build command.
-    let folder = package.parent().and_then(Path::file_name).unwrap_or_default();
-    if folder.to_string_lossy().starts_with(DOWNLOAD_PREFIX) || !build::has_sources(package) {
+    if is_download(package) || !build::has_sources(package) {
         return Ok(());
     }
     ui.heading("building hooks");
     let (options, failed) = (build_options(), |error| build_report(&error));
     let mut all = build::build_rust(package, &options).map_err(failed)?;
     for program in build::programs(package) {
-        if !program.is_optional() {
+        if !program.is_optional() || unbuilt == Unbuilt::Require {
             all.push(program.build(&options).map_err(failed)?);
-        } else if tries_new {
+        } else if unbuilt == Unbuilt::Try {
             let warn = |error: &build::BuildError| tracing::warn!("{error}; run `barbless build` for details");
             all.extend(program.build(&options).inspect_err(warn).ok());
         }
@@ -101,6 +108,12 @@ fn build_with(package: &Path, ui: &Ui, tries_new: bool) -> Result<(), Report> {
         ui.heading(&format!("├─ {} ({} bytes, {how})", built.component.display(), built.bytes));
     }
     Ok(())
+}
+
+/// Whether a package came from a registry, a repository or a URL.
+pub(crate) fn is_download(package: &Path) -> bool {
+    let folder = package.parent().and_then(Path::file_name).unwrap_or_default();
+    folder.to_string_lossy().starts_with(DOWNLOAD_PREFIX)
 }
 
 pub(crate) fn build_report(error: &build::BuildError) -> Report {
@@ -123,9 +136,10 @@ pub(crate) fn script(package: &Path, values: &ValueFlags) -> Result<Script, Repo
         serde_json::from_value(document).map_err(|error| {
             Report::new(Code::BadDevFile.as_str(), error.to_string())
                 .at(path.display().to_string())
-                .hint("dev.yaml has platform, settings, objects, and change with settings and objects")
+                .hint("dev.yaml has platform, grant, settings, objects, and change with settings and objects")
         })?
     } else {
+        refuse_dev_yml(package)?;
         Script::default()
     };
     if !values.is_empty()
@@ -136,10 +150,25 @@ pub(crate) fn script(package: &Path, values: &ValueFlags) -> Result<Script, Repo
     Ok(script)
 }
 
+/// A chart may have a values file called `dev.yml`.
+fn refuse_dev_yml(package: &Path) -> Result<(), Report> {
+    let path = package.join("dev.yml");
+    let is_values = || bundle::chart::is_chart(package) && !files::read_document(&path).is_ok_and(|it| is_script(&it));
+    if !path.is_file() || is_values() {
+        return Ok(());
+    }
+    let report = Report::new(Code::BadDevFile.as_str(), "a file with the extension .yml is not read");
+    Err(report.at(path.display().to_string()).hint("rename it to dev.yaml"))
+}
+
+fn is_script(document: &Value) -> bool {
+    ["settings", "objects", "change", "platform"].iter().any(|key| document.get(key).is_some())
+        || document["grant"].get("httpHosts").is_some()
+}
+
 /// Charts often have a values file for each environment, and one may be called `dev.yaml`.
 fn is_values_file(package: &Path, document: &Value) -> bool {
-    let is_ours = ["settings", "objects", "change", "platform"].iter().any(|key| document.get(key).is_some());
-    let is_values = !is_ours && bundle::chart::is_chart(package);
+    let is_values = !is_script(document) && bundle::chart::is_chart(package);
     if is_values {
         tracing::warn!(
             "dev.yaml has no settings, objects, change or platform and is ignored; to use it as values, pass it with --values"
@@ -151,9 +180,14 @@ fn is_values_file(package: &Path, document: &Value) -> bool {
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     let source = bundle::platform::read_package(package)?;
     if source.manifest_file().is_none() && !source.is_chart() {
+        let hint =
+            match ["package", "module", "Chart"].into_iter().find(|it| source.get(&format!("{it}.yml")).is_some()) {
+                Some(stem) => format!("rename {stem}.yml to {stem}.yaml"),
+                None => "pass the folder of a package or of a Helm chart, or a chart archive (.tgz)".to_owned(),
+            };
         return Err(Report::new(Code::ManifestMissing.as_str(), "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
-            .hint("pass the folder of a package or of a Helm chart, or a chart archive (.tgz)"));
+            .hint(hint));
     }
     source.manifest().map_err(|problems| Report::from(report::failure_of(&problems)))
 }

@@ -23,7 +23,7 @@ const QUIET_KUBE: &str = "kube_client::client::builder=off,kube_client::client::
 /// What the operator logs unless told otherwise.
 const OPERATOR_FILTER: &str = "warn,barbless=info";
 /// What other commands log. They show what happens to an application in their own output.
-const COMMAND_FILTER: &str = "warn,barbless::application=off,barbless::hook=off";
+const COMMAND_FILTER: &str = "warn,barbless::progress=info,barbless::application=off,barbless::hook=off";
 
 /// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
 const LOG_TARGETS: &[(&str, &[&str])] = &[

@@ -39,7 +39,8 @@ fn assert_run(folder: &Path, line: &str, code: i32, parts: &[&str]) {
 fn an_unbuilt_application_runs_on_an_assumed_platform() {
     let package = folder(&APPLICATION);
     let notes = ["assuming that the requirements are met", "module db", "placeholder images", "hooks/batch/"];
-    assert_run(package.path(), "dev @ --once", 0, &notes);
+    assert_run(package.path(), "dev @ --once --skip-unbuilt-hooks", 0, &notes);
+    assert_run(package.path(), "dev @ --once", 1, &["error[NotWebAssembly]", "would not run: hooks/batch/"]);
     assert_run(package.path(), "render @", 0, &["class: nginx", "image: registry.invalid/packages/shop@sha256:000"]);
 }
 

@@ -157,13 +157,11 @@ fn conforms(language: &str, source: &str) -> PathBuf {
     assert!(message.contains("out of range") && message.contains(&format!("{file}:{line}:")), "{message}");
 
     let data = tempfile::tempdir().unwrap();
-    // A data folder has a cache of its own, in which the component would be compiled again.
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("barbless/components");
-    std::os::unix::fs::symlink(cache, data.path().join("components")).unwrap();
     let data = ["--data-dir", data.path().to_str().unwrap()];
     write(&package.join("dev.yaml"), "settings: {action: random}");
     let printed = succeeds("dev", &package, &[&["--once", "--timeout", "900", "-n", "default"][..], &data].concat());
     assert!(!printed.contains("do not run") && printed.contains("readiness"), "{printed}");
+    assert!(!Path::new(data[1]).join("components").exists(), "the user's cache is shared");
     for id in ["1", "2"] {
         assert!(
             succeeds("replay", Path::new(id), &[&["-o", "json"][..], &data].concat()).contains("\"identical\": true")

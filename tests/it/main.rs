@@ -24,6 +24,7 @@ mod life;
 mod limits;
 mod metrics;
 mod migration;
+mod mistakes;
 mod modules;
 mod operator;
 mod plan;

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::catalogue::LOCAL;
-use crate::external::http::{HostPattern, HttpGrant, Network};
+use crate::external::http::{CaBundle, HostPattern, HttpGrant, HttpTransport, Network};
 use crate::grant::policy::{Enforcement, PodSecurity, Policy};
 use crate::grant::{Grant, Interface, Permission, matches_glob, needs};
 use crate::identity::{ApplicationId, dns_label};
@@ -60,6 +60,7 @@ pub struct Trust {
     interfaces: Option<BTreeSet<Interface>>,
     extra_interfaces: BTreeSet<Interface>,
     http: HttpGrant,
+    http_transport: HttpTransport,
     policy: Policy,
     default_limits: LimitOverrides,
     granted_limits: LimitOverrides,
@@ -138,6 +139,13 @@ impl Trust {
         &self.http
     }
 
+    /// Internal. How HTTP requests are sent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn http_transport(&self) -> &HttpTransport {
+        &self.http_transport
+    }
+
     /// The rules for the content of what the application writes.
     #[must_use]
     pub fn policy(&self) -> Policy {
@@ -149,13 +157,15 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 13] = [
+        const KEYS: [&str; 15] = [
             "asRequested",
             "permissions",
             "interfaces",
             "extraInterfaces",
             "httpHosts",
             "httpNetworks",
+            "httpCA",
+            "httpProxy",
             "limits",
             "podSecurity",
             "externalIPs",
@@ -241,6 +251,10 @@ struct Rule {
     http_hosts: Vec<HostPattern>,
     #[serde(default)]
     http_networks: Vec<Network>,
+    #[serde(rename = "httpCA")]
+    http_ca: Option<CaBundle>,
+    #[serde(default)]
+    http_proxy: bool,
     #[serde(default)]
     pod_security: PodSecurity,
     #[serde(default, rename = "externalIPs")]
@@ -274,6 +288,7 @@ impl Rule {
             interfaces: self.interfaces,
             extra_interfaces: self.extra_interfaces,
             http: HttpGrant { hosts: self.http_hosts, networks: self.http_networks },
+            http_transport: HttpTransport { ca: self.http_ca, uses_proxy: self.http_proxy },
             default_limits,
             granted_limits,
             service_account: self.service_account,

@@ -2,12 +2,13 @@
 //! the same sandbox, the same objects over the same API.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{DevCluster, Server};
+use barbless_domain::configuration::Trust;
 use barbless_domain::event::Event;
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
@@ -33,14 +34,16 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::cli::{Dev, Output};
 use crate::local_package::{
-    KUBERNETES_VERSION, Script, auto_grant, build_hooks, default_name_at, grants, identity, make_objects, manifest,
-    prepare_cluster, refuse_module, script,
+    KUBERNETES_VERSION, Script, auto_grant, default_name_at, grants, identity, make_objects, manifest, prepare_cluster,
+    refuse_module, script,
 };
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_cluster, output};
 use leftovers::{everything, leftovers, stateful_sets};
 
+mod grant;
+mod hooks;
 mod leftovers;
 mod observe;
 pub(crate) mod platform;
@@ -86,6 +89,8 @@ struct Session {
     handles: watch::Sender<Handle>,
     notices: mpsc::Receiver<Notice>,
     timeout: Duration,
+    /// From dev.yaml. `--grants` replaces it.
+    dev_grant: Trust,
     /// The last run of earlier sessions with the same folder; 0 if there was none.
     earlier: u64,
     observer: AbortOnDropHandle<()>,
@@ -124,6 +129,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         return Err(Report::new(Code::BadArguments.as_str(), "--bundle and --edition are for a platform"));
     }
     grants(args.grants.as_deref())?;
+    let dev_grant = grant::read(&args.package, &script)?.trust;
     barbless_engine::health::Assessor::load(&args.health)?;
     let name = args.name.clone().unwrap_or_else(|| default_name_at(&args.package, &manifest.name));
     let id = identity(&args.namespace, &name)?;
@@ -140,7 +146,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
     let mut watcher = reload::Watcher::new(args);
-    build_hooks(&args.package, &ui)?;
+    hooks::build(args, &args.package, &ui)?;
     watcher.accept_components();
 
     let cluster = Cluster::new(local_cluster::client_of(&devcluster));
@@ -148,7 +154,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let mut before = everything(&cluster).await?;
     // What the user makes later is the user's, too.
     before.extend(script.change.objects.iter().filter_map(|object| user_object(object, &id)));
-    let mut session = start(args, cluster, id, manifest, &script, data_dir.as_deref()).await?;
+    let mut session = start(args, cluster, id, manifest, &script, dev_grant, data_dir.as_deref()).await?;
     let web = listener.zip(kubeconfig).map(|(listener, kubeconfig)| {
         let (id, services, handle) = (session.id.clone(), Arc::clone(&session.services), session.handles.subscribe());
         web::Local { id, services, handle, data_dir }.serve(listener, &server.url(), kubeconfig)
@@ -194,6 +200,13 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     exit
 }
 
+/// The user's cache of compiled components, so that a new `--data-dir` compiles nothing again. The data folder has the
+/// cache only if the user has none.
+fn cache(args: &Dev) -> Option<PathBuf> {
+    let in_data_dir = args.data_dir.as_ref().map(|dir| dir.join("components"));
+    setup::default_cache().filter(|it| in_data_dir.is_none() || std::fs::create_dir_all(it).is_ok()).or(in_data_dir)
+}
+
 /// Starts the Kubernetes API.
 async fn serve(args: &Dev, kubeconfig: Option<&Path>, token: Option<&str>) -> Result<(DevCluster, Server), Report> {
     let devcluster = local_cluster::start(args.data_dir.as_deref(), true).await?;
@@ -222,11 +235,11 @@ async fn start(
     id: ApplicationId,
     manifest: Manifest,
     script: &Script,
+    dev_grant: Trust,
     runs_dir: Option<&Path>,
 ) -> Result<Session, Report> {
     let grants = grants(args.grants.as_deref())?;
-    let cache = args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache);
-    let sandbox = setup::sandbox(cache)?.with_overrides(grants.limits(args.limits.overrides()));
+    let sandbox = setup::sandbox(cache(args))?.with_overrides(grants.limits(args.limits.overrides()));
     let runs = match runs_dir {
         Some(dir) => RunLog::open(dir).map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?,
         None => RunLog::in_memory(),
@@ -256,7 +269,7 @@ async fn start(
         owner,
         platform: facts,
     });
-    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants);
+    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant);
     cluster
         .create_application(&id, &manifest.name, &manifest.version.to_string(), &Value::Object(script.settings.clone()))
         .await?;
@@ -269,6 +282,7 @@ async fn start(
         handle,
         notices: shown,
         timeout: args.timeout,
+        dev_grant,
         earlier,
         observer,
         _platform: platform,
@@ -282,9 +296,11 @@ fn reconcile(
     id: &ApplicationId,
     manifest: &Manifest,
     grants: Grants,
+    dev_grant: &Trust,
 ) -> (Handle, AbortOnDropHandle<()>) {
     let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
     instance.auto_grant = auto_grant(&args.package, &instance.grants);
+    instance.dev_grant = Some(dev_grant.clone());
     instance.approval = reconciler::DeletionApproval::Warn;
     let handle = reconciler::start(Arc::clone(services), instance);
     let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());
@@ -389,10 +405,20 @@ async fn wait(session: &mut Session, ui: &mut Ui, what: &str, holds: impl Fn(&Ap
                 return Ok(());
             }
             () = tokio::time::sleep_until(deadline) => {
-                return Err(timed_out(what, session.timeout, session.handle.state().status().summary));
+                let summary = compiling(&session.services).unwrap_or_else(|| session.handle.state().status().summary);
+                return Err(timed_out(what, session.timeout, summary));
             }
         }
     }
+}
+
+/// The component that is being compiled, if any. Every other step waits for it.
+fn compiling(services: &Services) -> Option<barbless_domain::status::Summary> {
+    services.library.loading().map(|component| barbless_domain::status::Summary {
+        state: format!("still compiling {component}"),
+        message: String::new(),
+        tip: "increase --timeout; the compiled component is cached, so only the first start takes this long".to_owned(),
+    })
 }
 
 /// What a user is told who waited for too long.

@@ -42,7 +42,9 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
     } else {
         let archive = runs::open(&args.data_dir)?;
         let read = Recording::read(&archive, runs::find(&archive, args.run)?).map_err(|error| runs::report(&error))?;
-        (read.ok_or_else(|| Recording::not_kept(args.run))?, Some(args.data_dir.join("components")))
+        // The data folder of an operator has its own cache.
+        let cache = Some(args.data_dir.join("components")).filter(|it| it.is_dir()).or_else(setup::default_cache);
+        (read.ok_or_else(|| Recording::not_kept(args.run))?, cache)
     };
     let input = Arc::new(recording.input().ok_or_else(|| Recording::not_kept(args.run))?);
     let kept = recording.component();

@@ -16,6 +16,8 @@ use serde_json::{Value, json};
 
 use super::{conformance_package, fails, run, succeeds, without_sources, write};
 
+mod transport;
+
 fn package() -> tempfile::TempDir {
     static BUILT: LazyLock<std::path::PathBuf> = LazyLock::new(|| conformance_package("rust", "rust-requests"));
     without_sources(&BUILT)
@@ -63,7 +65,10 @@ fn http_needs_the_interface_the_host_and_the_network_and_is_replayed_offline() {
     };
     let flags = ["--grants", file.to_str().unwrap()];
     ask("GET", "/");
-    fails("plan", package, &[], &["HttpDenied", "is not granted"]);
+    let missing = format!("extraInterfaces: [cluster, http], httpHosts: ['{host}'], httpNetworks: ['127.0.0.1/32']}}");
+    fails("plan", package, &[], &["HttpDenied", "is not granted", &format!("{{asRequested: true, {missing}")]);
+    write(&file, "asRequested: true");
+    fails("plan", package, &flags, &[&format!("{{{missing}")]);
     let mut grant = json!({"asRequested": true});
     for (key, value, refusal) in [
         ("extraInterfaces", json!(["cluster", "http"]), "InterfaceNotGranted"),
@@ -122,6 +127,21 @@ fn cluster_reads_follow_the_grant_and_secrets_that_they_return_are_masked() {
         "extraInterfaces: [cluster, http]\npermissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]",
     );
     fails("plan", package, &["--grants", file.to_str().unwrap()], &["ClusterReadForbidden", "'watch' on Secret"]);
+}
+
+#[test]
+fn a_panic_in_rust_logs_its_stack_with_source_lines() {
+    let (folder, data) = (package(), tempfile::tempdir().unwrap());
+    write(&folder.path().join("dev.yaml"), "settings: {action: crash}");
+    let source =
+        fs::read_to_string(crate::world::root().join("tests/languages/rust/hooks/conformance/src/lib.rs")).unwrap();
+    let frame = format!("(src/lib.rs:{})", source.lines().position(|it| it.contains("out of range")).unwrap() + 1);
+    let at = ["--data-dir", data.path().to_str().unwrap()];
+    fails("dev", folder.path(), &[&["--once"][..], &at].concat(), &["the hook failed at:", &frame]);
+    let record: Value =
+        serde_json::from_str(&succeeds("runs", Path::new("1"), &[&["-o", "json"][..], &at].concat())).unwrap();
+    assert!(record["backtrace"][0].as_str().unwrap().ends_with(&frame), "{record}");
+    assert!(replays(data.path()));
 }
 
 fn input(settings: Value) -> Arc<RunInput> {

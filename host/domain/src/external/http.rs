@@ -9,8 +9,12 @@ use serde::Deserialize;
 use super::HttpRequest;
 use crate::package::PackageSource;
 
+mod missing;
 #[cfg(test)]
 mod tests;
+
+#[doc(hidden)]
+pub use missing::MissingGrant;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 /// Headers that could reach another virtual host, or make the server read the connection differently.
@@ -100,6 +104,34 @@ impl TryFrom<String> for Network {
     }
 }
 
+/// Internal. How the requests of a grant are sent.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HttpTransport {
+    /// `httpCA`: trusted in addition to the system's roots.
+    pub ca: Option<CaBundle>,
+    /// `httpProxy`: whether the proxy of the environment is used.
+    pub uses_proxy: bool,
+}
+
+/// Internal. Certificates as PEM.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct CaBundle(pub String);
+
+impl TryFrom<String> for CaBundle {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let [blocks, certificates] = ["-----BEGIN ", "-----END CERTIFICATE-----"].map(|it| text.matches(it).count());
+        if blocks == 0 || blocks != certificates {
+            return Err("must be PEM text with only certificates, not a path, base64 or a key");
+        }
+        Ok(Self(text))
+    }
+}
+
 /// The host and port of a parsed URL.
 #[derive(Debug, Clone, Copy)]
 pub struct Destination<'a> {
@@ -154,7 +186,16 @@ impl HttpGrant {
         if is_public(address) || self.networks.iter().any(|it| it.0.contains(&address)) {
             return Ok(());
         }
-        Err(format!("{address} is not a public address: add its network to httpNetworks in the grant"))
+        let network = IpNet::from(address);
+        Err(format!("{address} is not a public address: add '{network}', or its network, to httpNetworks in the grant"))
+    }
+
+    /// Internal. Whether no address needs to be checked.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn allows_every_address(&self) -> bool {
+        let all = || self.networks.iter().filter(|it| it.0.prefix_len() == 0);
+        all().any(|it| it.0.addr().is_ipv4()) && all().any(|it| it.0.addr().is_ipv6())
     }
 }
 

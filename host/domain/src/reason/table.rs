@@ -30,7 +30,7 @@ reasons! {
         BadArguments(Usage, "The flags cannot be used together, or do not apply to this kind of folder.")
             .fix("See the command's `--help`."),
         BadDevFile(Failed, "`dev.yaml` has an unknown key or a value of the wrong type.")
-            .fix("Use only `platform`, `settings`, `objects` and `change`."),
+            .fix("Use only `platform`, `grant`, `settings`, `objects` and `change`."),
         BadFlag(Usage, "`--log-level` is not a valid filter.")
             .fix("Use a level such as `info`, or `barbless=debug,warn`."),
         BadGrants(Usage, "The file of `--grants` is not a valid grant.")

@@ -16,13 +16,13 @@ use barbless_operator::config::{self, Config};
 use barbless_operator::controller::Operator;
 use barbless_operator::shared::{LEASE, Shared};
 use clap::{Args as _, FromArgMatches as _};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::{Connection, Dev, Output};
 use crate::commands::{debug, web};
 use crate::local_cluster;
-use crate::local_package::{MODULES_NAMESPACE, Script, build_hooks};
+use crate::local_package::{MODULES_NAMESPACE, Script};
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use session::Session;
@@ -41,6 +41,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
     let ui = Ui::new(args.output != Output::Table);
     let script = script(args)?;
+    let http_grant = super::grant::read(&args.package, &script)?.fields;
     let (listener, scratch) = (super::web::listen(args).await?, super::web::scratch()?);
     let applications = args.package.join(PACKAGES).read_dir().into_iter().flatten().flatten().map(|it| it.path());
     let folders: Vec<_> = platform::packages(&args.package)?.into_iter().chain(applications).collect();
@@ -52,19 +53,18 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     )?
     .announce();
     // What costs nothing is checked before hooks are built.
-    config(args, &local, scratch.path())?;
+    config(args, &local, &http_grant, scratch.path())?;
     for folder in folders {
-        build_hooks(&folder, &ui)?;
+        super::hooks::build(args, &folder, &ui)?;
     }
 
     let kubeconfig = args.kubeconfig.clone().unwrap_or_else(|| scratch.path().join("kubeconfig"));
     let (devcluster, server) = super::serve(args, Some(&kubeconfig), None).await?;
     let client = local_cluster::client_of(&devcluster);
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
-    let sandbox =
-        setup::sandbox(args.data_dir.as_ref().map(|dir| dir.join("components")).or_else(setup::default_cache))?
-            .with_overrides(args.limits.overrides());
-    let operator = Box::pin(Operator::start(client, sandbox, config(args, &local, scratch.path())?)).await?;
+    let sandbox = setup::sandbox(super::cache(args))?.with_overrides(args.limits.overrides());
+    let operator =
+        Box::pin(Operator::start(client, sandbox, config(args, &local, &http_grant, scratch.path())?)).await?;
     ui.heading(&format!("platform {}", args.package.display()));
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
     let mut web = None;
@@ -117,10 +117,11 @@ fn script(args: &Dev) -> Result<Script, Report> {
 
 /// An operator with its defaults, whatever the environment says to others, that grants what is requested and only
 /// reports violations of the policy.
-fn config(args: &Dev, platform: &Platform, scratch: &Path) -> Result<Config, Report> {
+fn config(args: &Dev, platform: &Platform, http_grant: &Map<String, Value>, scratch: &Path) -> Result<Config, Report> {
     let file = scratch.join("configuration.yaml");
-    let grants = ["modules", "packages"]
+    let mut grants = ["modules", "packages"]
         .map(|key| json!({key: ["*"], "asRequested": true, "extraInterfaces": ["cluster", "http"]}));
+    grants.iter_mut().filter_map(Value::as_object_mut).for_each(|it| it.extend(http_grant.clone()));
     let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
     let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});
     let configuration = json!({

@@ -102,7 +102,8 @@ pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watc
     session.observer.abort();
     session.handle.stop();
     let _ = tokio::time::timeout(LAST_WORD, session.handle.ended()).await;
-    (session.handle, session.observer) = reconcile(args, &session.services, &session.id, &manifest, grants);
+    (session.handle, session.observer) =
+        reconcile(args, &session.services, &session.id, &manifest, grants, &session.dev_grant);
     session.handles.send_replace(session.handle.clone());
     session.manifest = manifest;
     Ok(())

@@ -71,3 +71,14 @@ fn a_dry_run_only_reads_and_no_run_sets_connection_headers() {
     assert!(check_request(&request("CONNECT", "accept"), false).is_err());
     assert!(check_request(&request("GET", "Host"), false).is_err());
 }
+
+#[test]
+fn the_missing_grant_has_all_hosts_and_the_networks_that_need_no_lookup() {
+    let grant = HttpGrant { hosts: patterns(&["*.example.com"]), networks: Vec::new() };
+    let requested = patterns(&["api.example.com", "localhost:8443", "127.0.0.1:80", "vault.infra.svc"]);
+    let text = MissingGrant::of_hosts(&grant, &requested, Some(to("[fd00::1]", 443))).to_string();
+    let fields = "{httpHosts: ['localhost:8443', '127.0.0.1:80', 'vault.infra.svc', '[fd00::1]'], \
+        httpNetworks: ['127.0.0.1/32', 'fd00::1/128']}";
+    assert!(text.contains(fields) && text.contains("if vault.infra.svc has an internal address"), "{text}");
+    assert!(MissingGrant::of_hosts(&grant, &requested[..1], Some(to("api.example.com", 443))).is_empty());
+}

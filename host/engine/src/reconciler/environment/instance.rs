@@ -5,7 +5,7 @@ use std::sync::Arc;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::event::Failure;
-use barbless_domain::external::http::HttpGrant;
+use barbless_domain::external::http::{HttpGrant, HttpTransport, MissingGrant};
 use barbless_domain::grant::approval::{Approval, ApprovalRequest};
 use barbless_domain::grant::policy::Policy;
 use barbless_domain::grant::{Grant, Interface, Permission};
@@ -53,11 +53,6 @@ impl Grants {
         }
     }
 
-    /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
-    pub(crate) fn http(&self) -> HttpGrant {
-        if let Self::Configured(trust) = self { trust.http().clone() } else { HttpGrant::default() }
-    }
-
     /// The rules for the content of writes. Only a configuration can lift them, so only there are they enforced.
     pub(crate) fn policy(&self) -> Policy {
         if let Self::Configured(trust) = self { trust.policy() } else { Policy::audit() }
@@ -88,6 +83,9 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
+    /// Internal. The HTTP fields of `grant` in dev.yaml, which add to [`Grants::AsAsked`].
+    #[doc(hidden)]
+    pub dev_grant: Option<Trust>,
     /// Whether deleting data needs approval.
     pub approval: DeletionApproval,
     /// Set if its grant has `asApproved`. Without it, such an application never loads.
@@ -141,6 +139,7 @@ impl Instance {
             id,
             bundles,
             grants,
+            dev_grant: None,
             approval: DeletionApproval::default(),
             approval_source: None,
             auto_grant: None,
@@ -158,6 +157,31 @@ impl Instance {
             moment: None,
             scheduler: None,
         }
+    }
+
+    /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
+    pub(crate) fn http(&self) -> (HttpGrant, HttpTransport) {
+        let trust = match &self.grants {
+            Grants::Configured(trust) => Some(trust),
+            Grants::AsAsked => self.dev_grant.as_ref(),
+            Grants::Fixed(_) => None,
+        };
+        trust.map(|it| (it.http().clone(), it.http_transport().clone())).unwrap_or_default()
+    }
+
+    /// Adds the imported interfaces that `grant` lacks to a remedy. Without a configured grant, it lists all that one needs.
+    pub(crate) fn with_missing_interfaces(
+        &self,
+        mut missing: MissingGrant,
+        imported: impl Iterator<Item = Interface>,
+        grant: &Grant,
+    ) -> MissingGrant {
+        missing.as_requested = self.grants == Grants::AsAsked;
+        let is_missing =
+            |it: &Interface| if missing.as_requested { !it.is_default() } else { !grant.interfaces.contains(it) };
+        let interfaces = std::collections::BTreeSet::from_iter(imported.filter(is_missing));
+        missing.interfaces = Vec::from_iter(interfaces);
+        missing
     }
 
     /// The grant for a version that requests these permissions.

@@ -9,8 +9,11 @@ use barbless_domain::package::{Package, PackageSource};
 use barbless_sandbox::{Component, Sandbox};
 use tokio::sync::OnceCell;
 
+use self::loading::Loading;
 use crate::process::blocking;
 use crate::report::failure_of;
+
+mod loading;
 
 /// A package's digest and the limits that it was loaded with: other limits may refuse it.
 type Key = (String, LimitOverrides);
@@ -18,7 +21,7 @@ type Slot = OnceCell<Result<Compiled, Failure>>;
 
 /// The packages in use, by digest; each goes with the last application that has it. A clone is cheap and shares them.
 #[derive(Debug, Clone, Default)]
-pub struct Library(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
+pub struct Library(Arc<Mutex<HashMap<Key, Weak<Slot>>>>, Loading);
 
 /// What of a package is the same for every application.
 #[derive(Debug, Clone)]
@@ -47,17 +50,25 @@ impl Library {
             slots.insert(key, Arc::downgrade(&slot));
             slot
         };
-        let compiled = slot.get_or_init(|| Box::pin(compile(sandbox, source))).await.clone()?;
+        let compiled = slot.get_or_init(|| Box::pin(compile(sandbox, source, &self.1))).await.clone()?;
         Ok((compiled, Loan { _slot: slot }))
+    }
+
+    /// Internal. The component that has been loading for the longest time, with its package.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn loading(&self) -> Option<String> {
+        self.1.oldest()
     }
 }
 
-async fn compile(sandbox: &Sandbox, source: PackageSource) -> Result<Compiled, Failure> {
+async fn compile(sandbox: &Sandbox, source: PackageSource, loading: &Loading) -> Result<Compiled, Failure> {
     let package = blocking(move || Package::load(source).map_err(|problems| failure_of(&problems))).await?;
     let mut components = Vec::new();
     for path in &package.components {
         let Some(bytes) = package.component(path) else { continue };
-        let component = sandbox.load(bytes.to_vec()).await.map_err(|error| {
+        let name = format!("{path} of {}", package.manifest.name);
+        let component = loading.report(&name, bytes.len(), sandbox.load(bytes.to_vec())).await.map_err(|error| {
             Failure::new(error.reason(), format!("{path}: {}", crate::report::chain(&error))).hint(error.hint())
         })?;
         components.push((path.clone(), component));

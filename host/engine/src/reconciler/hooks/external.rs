@@ -1,10 +1,10 @@
 //! Answers the `cluster` and `http` requests of a hook, within its grant.
 
 use barbless_cluster::{Cluster, Error};
-use barbless_domain::external::http::{HttpGrant, requested_hosts};
-use barbless_domain::external::{Collection, Kind, Request, Response};
+use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
+use barbless_domain::external::{Collection, HttpRequest, Kind, Request, Response};
 use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{self, Scope};
+use barbless_domain::grant::{self, Interface, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_sandbox::{PendingResponse, Responder};
 
@@ -71,17 +71,35 @@ impl<'a> Granted<'a> {
         Ok(response)
     }
 
-    async fn http(&self, request: &Request, http: &barbless_domain::external::HttpRequest) -> Response {
-        let requested = requested_hosts(&self.package.package.source);
-        let grant = match &self.env.instance.grants {
+    async fn http(&self, request: &Request, http: &HttpRequest) -> Result<Response, String> {
+        check_request(http, self.dry_run)?;
+        let url = http::parse(http)?;
+        let (destination, requested) = (http::destination(&url)?, requested_hosts(&self.package.package.source));
+        let (grant, transport) = self.env.instance.http();
+        if self.test_case.is_some() && self.env.instance.grants == Grants::AsAsked {
             // A test case sends nothing, so it needs no administrator.
-            Grants::AsAsked if self.test_case.is_some() => HttpGrant { hosts: requested.clone(), networks: Vec::new() },
-            grants => grants.http(),
-        };
-        match (http::check(http, &requested, &grant, self.dry_run), self.test_case) {
-            (Err(why), _) => Response::Denied(why),
-            (Ok(_), Some(responder)) => responder.respond(request).await,
-            (Ok(url), None) => http::send(http, url, &grant).await,
+            HttpGrant { hosts: requested.clone(), networks: Vec::new() }.check_host(&requested, destination)?;
+        } else if grant.check_host(&requested, destination).is_err() {
+            return Err(self.http_denial(destination));
+        }
+        Ok(match self.test_case {
+            Some(responder) => responder.respond(request).await,
+            None => Box::pin(http::send(http, url, &grant, &transport)).await,
+        })
+    }
+
+    /// Names all that the manifest and the grant lack for a destination and for the other hosts of the package.
+    fn http_denial(&self, destination: Destination<'_>) -> String {
+        let (instance, requested) = (&self.env.instance, requested_hosts(&self.package.package.source));
+        let hosts = MissingGrant::of_hosts(&instance.http().0, &requested, Some(destination));
+        let imported = self.package.components.values().flat_map(|it| it.prepared.component().interfaces());
+        let missing =
+            instance.with_missing_interfaces(hosts, imported.copied().chain([Interface::Http]), &self.package.grant);
+        let as_requested = HttpGrant { hosts: requested.clone(), networks: Vec::new() };
+        match as_requested.check_host(&requested, destination) {
+            Ok(()) => format!("{destination} is not granted: {missing}"),
+            Err(unrequested) if missing.is_empty() => unrequested,
+            Err(unrequested) => format!("{unrequested}, and {missing}"),
         }
     }
 }
@@ -94,9 +112,14 @@ impl Responder for Granted<'_> {
                     self.objects(collection, request).await.unwrap_or_else(|error| error)
                 }
                 Request::ApiVersions | Request::Kinds(_) => self.ask(request).await,
-                Request::Http(http) => self.http(request, http).await,
+                Request::Http(http) => self.http(request, http).await.unwrap_or_else(Response::Denied),
             }
         })
+    }
+
+    fn missing_grant(&self, request: &Request) -> Option<String> {
+        let Request::Http(http) = request else { return None };
+        Some(self.http_denial(http::destination(&http::parse(http).ok()?).ok()?))
     }
 }
 

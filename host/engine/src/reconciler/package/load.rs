@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::{Answer, Failure, Loaded};
+use barbless_domain::external::http::{MissingGrant, requested_hosts};
 use barbless_domain::input::Intent;
 use barbless_domain::package::PackageType;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, rendering};
-use barbless_sandbox::World;
+use barbless_sandbox::{PrepareError, World};
 use serde_json::Value;
 
 use super::jq::Filters;
@@ -125,6 +126,12 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
     package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
     let requested = approvals::requested(&packages.env.instance, &package).await?;
     let grant = packages.env.instance.grant_for(&requested);
+    let missing_grant = || {
+        let instance = &packages.env.instance;
+        let hosts = MissingGrant::of_hosts(&instance.http().0, &requested_hosts(&package.source), None);
+        let imported = components.iter().flat_map(|(_, component)| component.interfaces().iter().copied());
+        instance.with_missing_interfaces(hosts, imported, &grant)
+    };
     let mut declarations = Vec::new();
     let mut by_path = BTreeMap::new();
     let mut checkers = Vec::new();
@@ -135,12 +142,13 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
         let digest = component.digest().to_owned();
         let declared = component.hooks().to_vec();
         let checks_settings = component.has(World::CheckSettings);
-        let prepared = packages
-            .env
-            .services
-            .sandbox
-            .prepare(component, &packages.env.id, &grant)
-            .map_err(|error| at(Failure::new(error.reason(), crate::report::chain(&error)).hint(error.hint())))?;
+        let prepared = packages.env.services.sandbox.prepare(component, &packages.env.id, &grant).map_err(|error| {
+            let hint = match error {
+                PrepareError::NotGranted { .. } => missing_grant().to_string(),
+                _ => error.hint(),
+            };
+            at(Failure::new(error.reason(), crate::report::chain(&error)).hint(hint))
+        })?;
         let linked = Arc::new(LinkedComponent { path: path.clone(), digest, prepared });
         let decides = component.has(World::CheckEnabled);
         if decides {

@@ -166,6 +166,7 @@ impl<'a> Session<'a> {
             quiet = match Box::pin(self.unread()).await?.or_else(|| self.at_work()) {
                 None => quiet + 1,
                 Some(summary) if self.args.once && begun.elapsed() > self.args.timeout => {
+                    let summary = dev::compiling(&self.shared.services).unwrap_or(summary);
                     return Err(dev::timed_out(what, self.args.timeout, summary));
                 }
                 Some(_) => 0,
