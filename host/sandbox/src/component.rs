@@ -155,7 +155,8 @@ impl Component {
 
     /// Whether it imports `cluster` or `http`.
     pub(crate) fn makes_requests(&self) -> bool {
-        let imports = |interface: &Interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
+        let imports =
+            |interface: &Interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
         [Interface::Cluster, Interface::Http].iter().any(imports)
     }
 

@@ -35,7 +35,12 @@ impl log::Host for State {
             log::Level::Warn => LogLevel::Warn,
             log::Level::Error => LogLevel::Error,
         };
-        self.log.write(level, &message, &fields);
+        // An interpreter sends a stack trace as one message. Other components have stored runs, whose logs must replay.
+        if level == LogLevel::Error && fields.is_empty() && !self.script.is_empty() && message.contains('\n') {
+            message.lines().for_each(|line| self.log.write(level, line, &[]));
+        } else {
+            self.log.write(level, &message, &fields);
+        }
         Ok(())
     }
 

@@ -124,3 +124,10 @@ fn an_interpreter_links_without_a_grant_for_cluster_and_each_call_is_denied() {
     grant.interfaces.insert(Interface::Cluster);
     assert_eq!(response(&grant), served);
 }
+
+#[test]
+fn a_stack_trace_of_a_script_is_logged_line_by_line() {
+    let as_error = LOG_SOURCE.replace("(call $log (i32.const 1)", "(call $log (i32.const 3)");
+    let component = load(attach(&interpreter(&as_error), b"first\n  second\n")).unwrap();
+    assert_eq!(run_log(sandbox(), &component), ["first\\n  second\\n", "first", "  second"]);
+}
