@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
+use barbless_domain::external::http::requested_hosts;
+use barbless_domain::grant::Interface;
 use barbless_domain::grant::needs;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::document::Document;
@@ -34,8 +36,9 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     let args = &Permissions { package: chart.path.clone(), ..args.clone() };
     let manifest = local_package::manifest(&args.package)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let Findings { granted: missing, warnings, gaps } = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
-    for warning in warnings.into_iter().chain(gaps) {
+    let Findings { granted: missing, warnings, invalid_objects, gaps } =
+        needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+    for warning in warnings.into_iter().chain(invalid_objects).chain(gaps) {
         tracing::warn!("{warning}");
     }
     let all = [manifest.permissions.as_slice(), &missing].concat();
@@ -61,7 +64,9 @@ fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
     let components = source.iter().filter(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm"));
     // The survey has already reported a component that cannot be read.
     let facts = components.filter_map(|(_, wasm)| barbless_sandbox::facts(wasm, &limits).ok());
-    let imported = BTreeSet::from_iter(facts.flat_map(|it| it.interfaces).filter(|it| !it.is_default()));
+    // An interpreter does not tell whether its script sends requests.
+    let http = (!requested_hosts(&source).is_empty()).then_some(Interface::Http);
+    let imported = BTreeSet::from_iter(facts.flat_map(|it| it.interfaces).chain(http).filter(|it| !it.is_default()));
     let imported = Vec::from_iter(imported.iter().map(|it| it.as_str()));
     let interfaces = (!imported.is_empty()).then(|| format!("extraInterfaces: [{}]", imported.join(", ")));
     let manifest =
