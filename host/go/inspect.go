@@ -17,7 +17,7 @@ const allowComment = "//barbless:allow"
 // features are the optional parts of the SDK that the author's code uses.
 type features struct{ http, settingsCheck bool }
 
-// restrictions lists what cannot work in the sandbox, by package. An empty list of names stands for all of them.
+// restrictions lists what cannot work in the sandbox, by package.
 var restrictions = []struct{ pkg, names, alternative string }{
 	{"os", "Open OpenFile OpenRoot ReadFile ReadDir DirFS Stat Lstat", "hooks have no files; use go:embed, or pass the data as values"},
 	{"os", "Create CreateTemp WriteFile Mkdir MkdirAll MkdirTemp", "hooks have no files; keep the data in memory, in values or in a ConfigMap"},
@@ -27,7 +27,6 @@ var restrictions = []struct{ pkg, names, alternative string }{
 	{"net", "Dial DialTimeout Dialer Listen LookupHost LookupIP LookupSRV LookupTXT", "hooks have no sockets; use input.DC.GetHTTPClient()"},
 	{"crypto/tls", "Dial DialWithDialer Listen", "hooks have no sockets; use input.DC.GetHTTPClient()"},
 	{"net/http", "ListenAndServe ListenAndServeTLS", "hooks cannot serve requests; render a Deployment"},
-	{sdk + "/common-hooks/ensure_crds", "", "hooks have no files; put the CRDs in crds/, which the host installs"},
 	{sdk + "/common-hooks/tls-certificate", "IssueCertificate RegisterOrderCertificateHookEM CertificateHandlerWithRequests",
 		"a hook cannot wait for its own CertificateSigningRequest; use RegisterInternalTLSHookEM"},
 }
@@ -81,7 +80,7 @@ func inspectFile(file, shown string, nameOf func(string) string, used *features)
 		used.settingsCheck = used.settingsCheck || pkg == sdk+"/pkg/app" && name == "WithSettingsCheck"
 		line := positions.Position(selector.Pos()).Line
 		for _, rule := range restrictions {
-			if rule.pkg == pkg && (rule.names == "" || contains(rule.names, name)) && !allowed[line] {
+			if rule.pkg == pkg && contains(rule.names, name) && !allowed[line] {
 				problems = append(problems, fmt.Sprintf("%s:%d: %s.%s: %s", shown, line, qualifier(selector), name, rule.alternative))
 			}
 		}

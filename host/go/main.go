@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // report is written to standard output.
@@ -19,6 +20,8 @@ type report struct {
 	// Folders of the local packages that were compiled, and the files that they embed.
 	Folders []string `json:"folders"`
 	Files   []string `json:"files"`
+	// Notes tell the author about code that builds, but does not do what it would in a process.
+	Notes []string `json:"notes,omitempty"`
 	// SettingsCheck is set if the module exports check-settings.
 	SettingsCheck bool `json:"settingsCheck"`
 }
@@ -76,16 +79,34 @@ func build(o options) (report, error) {
 	}
 	linker := fmt.Sprintf("-ldflags=-s -buildid= -X runtime.barblessDeferred=%s -X runtime.barblessModule=%s/ -X 'runtime.barblessPrefix=%s'",
 		program.deferredPackages(), program.main.Module.Path, o.prefix)
-	flags = append(flags, linker, "-buildmode=c-shared", "-o", filepath.Join(o.work, "module.wasm"), program.main.ImportPath)
+	output := filepath.Join(o.work, "module.wasm")
+	flags = append(flags, linker, "-buildmode=c-shared", "-o", output, program.main.ImportPath)
 	if err := tool.run(append([]string{"build"}, flags...)...); err != nil {
 		return report{}, err
 	}
+	if err := optimize(output); err != nil {
+		return report{}, err
+	}
 	result := report{SettingsCheck: used.settingsCheck}
+	if slices.Contains(program.main.Deps, sdk+"/common-hooks/ensure_crds") {
+		result.Notes = append(result.Notes, "the hook ensure_crds does nothing: Barbless installs the CRDs in crds/")
+	}
 	result.Folders, result.Files = program.localSources()
 	if tool.workspace != "" {
 		result.Files = append(result.Files, tool.workspace)
 	}
 	return result, nil
+}
+
+func optimize(file string) error {
+	module, err := os.ReadFile(file)
+	if err == nil {
+		module, err = directJumps(module)
+	}
+	if err != nil {
+		return err
+	}
+	return write(file, module)
 }
 
 // tags selects the optional replacement files.

@@ -25,6 +25,11 @@ var replacedImports = map[string]map[string]string{
 	"github.com/cloudflare/cfssl/config": {"github.com/zmap/zlint/v3": ""},
 }
 
+// replacedCalls changes one call in a package whose replacement files declare the new function.
+var replacedCalls = map[string]struct{ old, new string }{
+	sdk + "/common-hooks/tls-certificate": {"_, err := keyReq.Generate()", "_, err := barblessCheckKey(keyReq)"},
+}
+
 // stager writes the changed packages and the files that point the go command at them.
 type stager struct {
 	options
@@ -113,6 +118,9 @@ func (s *stager) adapt(pkg *goPackage) (changed bool, err error) {
 			c.removes = func(name string) bool { return name == "init" }
 		case len(added) == 0 && imports == nil && !(pkg.Standard && bytes.Contains(source, []byte(wasiImport))):
 			continue
+		}
+		if call, ok := replacedCalls[pkg.ImportPath]; ok {
+			source = bytes.Replace(source, []byte(call.old), []byte(call.new), 1)
 		}
 		if source, err = c.apply(name, source); err != nil {
 			return false, err

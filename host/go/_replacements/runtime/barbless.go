@@ -81,28 +81,47 @@ func preprintpanics(p *_panic) {
 	BarblessFail(message)
 }
 
-// BarblessFail ends the call with a message and the innermost location in the author's code.
+// BarblessFail logs the stack trace, and ends the call with a message and the innermost location in the author's code.
 func BarblessFail(message string) {
-	counters := make([]uintptr, 128)
-	frames := CallersFrames(counters[:Callers(2, counters)])
-	location := ""
+	barblessFlush()
+	counters := make([]uintptr, 257)
+	// The last frame is the go statement that started the goroutine.
+	frames := CallersFrames(append(counters[:Callers(2, counters[:256])], getg().gopc))
+	own, dependency := "", ""
+	barblessPrint("stack trace, innermost call first:")
 	for more := true; more; {
 		var frame Frame
 		frame, more = frames.Next()
 		var digits [20]byte
-		line := ":" + string(barblessDecimal(digits[:], frame.Line))
-		if file, own := BarblessOwnFile(frame.File); own {
-			location = barblessPrefix + "/" + file + line
-			break
+		location := frame.File + ":" + string(barblessDecimal(digits[:], frame.Line))
+		if relative, isOwn := BarblessOwnFile(location); isOwn {
+			if location = barblessPrefix + "/" + relative; own == "" {
+				own = location
+			}
+		} else if barblessIsAdapter(frame.File) {
+			continue
+		} else if slash := stringslite.IndexByte(location, '/'); dependency == "" && slash > 0 && stringslite.IndexByte(location[:slash], '.') > 0 {
+			dependency = location
 		}
-		// Without a frame of the author, the innermost one of a dependency.
-		if slash := stringslite.IndexByte(frame.File, '/'); location == "" && slash > 0 && stringslite.IndexByte(frame.File[:slash], '.') > 0 {
-			location = frame.File + line
-		}
+		barblessPrint("  " + frame.Function + " (" + location + ")")
 	}
-	barblessFlush()
-	barblessReportPanic(message, location)
+	if own == "" {
+		own = dependency
+	}
+	// The conversion replaces invalid UTF-8, which the host refuses.
+	barblessReportPanic(string([]rune(message)), own)
 	abort()
+}
+
+// barblessIsAdapter reports whether a file is part of the runtime or of Barbless, or has no source.
+func barblessIsAdapter(file string) bool {
+	return !stringslite.HasSuffix(file, ".go") || stringslite.HasPrefix(file, "runtime/") ||
+		stringslite.Index(file, "/barbless") >= 0 && stringslite.HasPrefix(file, "github.com/deckhouse/module-sdk")
+}
+
+func barblessPrint(line string) {
+	BarblessWrite(2, unsafe.Slice(unsafe.StringData(line), len(line)))
+	barblessEndLine(1)
 }
 
 func barblessDecimal(buffer []byte, number int) []byte {

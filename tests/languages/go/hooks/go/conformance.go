@@ -92,8 +92,12 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 		patches.Create(configMap("a"))
 		return errors.New("the database is not ready")
 	case "crash":
-		go func() { panic("out of range") }()
+		go func() { crash() }()
 		time.Sleep(time.Second)
+	case "certificates":
+		return certificates(input, set)
+	case "password":
+		return password(input, set)
 	case "clock":
 		set("now", time.Now().Unix())
 	case "random":
@@ -116,6 +120,8 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 	}
 	return nil
 }
+
+func crash() { panic("out of range") }
 
 func probe(_ context.Context, input *pkg.HookInput) error {
 	if input.ConfigValues.Get(path("action")).String() == "error" {
