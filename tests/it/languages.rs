@@ -11,6 +11,8 @@ use crate::world::root;
 
 mod authoring;
 mod credentials;
+mod go;
+mod go_bindings;
 mod native;
 mod requests;
 
@@ -208,13 +210,6 @@ fn go_conforms_and_matches_the_native_program() {
         return;
     }
     let package = conforms("go", "hooks/go/conformance.go");
-    let case = |seed: &str| json!({"name": seed, "hook": "certificate", "seed": seed});
-    let issued = results(&package, &json!([case("1"), case("2")]));
-    let [first, second] = [&issued[0], &issued[1]].map(|it| &it["values"]["internal"]["certificate"]);
-    assert!(first["crt"].as_str().unwrap().starts_with("-----BEGIN CERTIFICATE-----"), "{first}");
-    assert_ne!(first["key"], second["key"]);
-
-    write(&package.join("dev.yaml"), "settings: {action: rejected}");
-    fails("plan", &package, &[], &["SettingsRejected", "no such action"]);
+    go::check(&package);
     native::compare(&package);
 }

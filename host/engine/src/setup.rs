@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use barbless_domain::reason::Code;
 use barbless_sandbox::share::Resources;
-use barbless_sandbox::{Compiler, Config, Sandbox};
+use barbless_sandbox::{Compiler, Config, Sandbox, SandboxError};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
 
@@ -27,10 +27,22 @@ pub fn sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
 /// # Errors
 /// If the engine or the cache folder cannot be set up.
 pub fn sandbox_sharing(cache: Option<PathBuf>, resources: Resources) -> Result<Sandbox, Report> {
-    let program = std::env::current_exe().map_err(|error| {
+    new_sandbox(this_program()?, cache, resources)
+}
+
+/// Internal. The same for an author's commands: it compiles the Go hooks that this user has built with Winch.
+///
+/// # Errors
+/// If the engine or the cache folder cannot be set up.
+#[doc(hidden)]
+pub fn development_sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
+    Sandbox::for_development(sandbox_config(this_program()?, cache)).map_err(|error| sandbox_report(&error))
+}
+
+fn this_program() -> Result<PathBuf, Report> {
+    std::env::current_exe().map_err(|error| {
         Report::new(Code::InternalError.as_str(), format!("finding the path of this program: {error}"))
-    })?;
-    new_sandbox(program, cache, resources)
+    })
 }
 
 /// The same with another program that has the hidden command.
@@ -42,9 +54,15 @@ pub fn sandbox_with(program: PathBuf, cache: Option<PathBuf>) -> Result<Sandbox,
 }
 
 fn new_sandbox(program: PathBuf, cache: Option<PathBuf>, resources: Resources) -> Result<Sandbox, Report> {
-    let mut config = Config::new(Compiler::Child { program, args: vec![OsString::from("compile-component")] });
-    config.cache = cache;
-    Sandbox::with_resources(config, resources).map_err(|error| Report::of(error.reason(), &error).hint(error.hint()))
+    Sandbox::with_resources(sandbox_config(program, cache), resources).map_err(|error| sandbox_report(&error))
+}
+
+fn sandbox_config(program: PathBuf, cache: Option<PathBuf>) -> Config {
+    Config { cache, ..Config::new(Compiler::Child { program, args: vec![OsString::from("compile-component")] }) }
+}
+
+fn sandbox_report(error: &SandboxError) -> Report {
+    Report::of(error.reason(), error).hint(error.hint())
 }
 
 /// Where compiled components are kept unless a data folder is given: the user's cache folder, if there is one.

@@ -15,8 +15,8 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use wasmtime::Engine;
 use wasmtime::component::Component;
+use wasmtime::{Engine, Strategy};
 
 use crate::config::Compiler;
 use crate::error::{LoadError, SandboxError, seconds};
@@ -89,6 +89,8 @@ struct Job {
 #[derive(Debug, Serialize, Deserialize)]
 struct Order {
     limits: GuestLimits,
+    #[serde(default)]
+    winch: bool,
 }
 
 impl ComponentCompiler {
@@ -183,19 +185,21 @@ impl ComponentCompiler {
             Compiler::Child { program, args } => {
                 let mut command = tokio::process::Command::new(program);
                 command.args(args);
-                Self::in_child(command, wasm, limits).await
+                self.in_child(command, wasm, limits).await
             }
         }
     }
 
     async fn in_child(
+        &self,
         mut command: tokio::process::Command,
         wasm: &[u8],
         limits: &GuestLimits,
     ) -> Result<Vec<u8>, LoadError> {
         let broken = |source| LoadError::Compiler { source };
         let component_bytes = limits.component_bytes.max(wasm.len() as u64);
-        let order = Order { limits: GuestLimits { component_bytes, ..GuestLimits::clone(limits) } };
+        let winch = self.tools.engine.get_strategy() == Some(Strategy::Winch);
+        let order = Order { limits: GuestLimits { component_bytes, ..GuestLimits::clone(limits) }, winch };
         let mut order = serde_json::to_vec(&order).map_err(|error| broken(std::io::Error::other(error)))?;
         order.push(b'\n');
         let mut child = command
@@ -345,11 +349,12 @@ fn compile() -> Result<(), (u8, String)> {
     let mut stdin = std::io::stdin().lock();
     let mut order = Vec::new();
     std::io::BufRead::read_until(&mut stdin.by_ref().take(64 * 1024), b'\n', &mut order).map_err(|e| broken(&e))?;
-    let Order { limits } = serde_json::from_slice(&order).map_err(|error| broken(&error))?;
+    let Order { limits, winch } = serde_json::from_slice(&order).map_err(|error| broken(&error))?;
     bound(&limits).map_err(|error| broken(&error))?;
     let mut wasm = Vec::new();
     stdin.take(limits.component_bytes.saturating_add(1)).read_to_end(&mut wasm).map_err(|error| broken(&error))?;
-    let engine = Engine::new(&machine::settings(&limits)).map_err(|error| broken(&error))?;
+    let strategy = if winch { Strategy::Winch } else { Strategy::Cranelift };
+    let engine = Engine::new(&machine::settings(&limits, strategy)).map_err(|error| broken(&error))?;
     let artefact = engine.precompile_component(&wasm).map_err(|error| (REFUSED, told(&error)))?;
     let mut stdout = std::io::stdout().lock();
     stdout.write_all(&artefact).and_then(|()| stdout.flush()).map_err(|error| broken(&error))

@@ -9,8 +9,8 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE, LimitOverrides};
 use barbless_domain::run::LogLine;
 use tokio::sync::OnceCell;
-use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
+use wasmtime::{Store, Strategy};
 
 use crate::binding_options;
 use crate::capability;
@@ -30,6 +30,8 @@ use crate::process;
 use crate::share::{Pools, Resources, Share};
 use crate::state::{Access, State};
 use crate::text::shown;
+
+pub(crate) mod local;
 
 /// Text of all declarations of a component together, in bytes: what is larger does not fit into any status or record.
 const DECLARATIONS_BYTES: usize = 4 * 1024 * 1024;
@@ -189,6 +191,7 @@ pub struct Sandbox {
     /// The configured limits with the overrides.
     limits: Arc<GuestLimits>,
     share: Share,
+    local: Option<local::LocalBuilds>,
 }
 
 struct Inner {
@@ -201,6 +204,15 @@ struct Inner {
     lanes: Arc<Lanes>,
     /// The evaluator of jq programs, from its first use on.
     evaluator: OnceCell<Arc<Evaluator>>,
+}
+
+impl Inner {
+    fn new(config: Config, strategy: Strategy, lanes: Arc<Lanes>) -> Result<Self, SandboxError> {
+        let machine = Arc::new(Machine::new(&config, strategy)?);
+        let workshop = ComponentCompiler::new(machine.wasmtime().clone(), config.compiler, config.cache)?;
+        let limits = Arc::new(config.limits);
+        Ok(Self { machine, limits, workshop, linkers: Mutex::default(), lanes, evaluator: OnceCell::new() })
+    }
 }
 
 impl Sandbox {
@@ -218,13 +230,9 @@ impl Sandbox {
     /// [`SandboxError`].
     pub fn with_resources(config: Config, resources: Resources) -> Result<Self, SandboxError> {
         let share = Pools::new(&config, resources).share("");
-        let machine = Arc::new(Machine::new(&config)?);
-        let limits = Arc::new(config.limits);
-        let workshop = ComponentCompiler::new(machine.wasmtime().clone(), config.compiler, config.cache)?;
-        let (linkers, lanes) = Default::default();
-        let inner =
-            Inner { machine, limits: Arc::clone(&limits), workshop, linkers, lanes, evaluator: OnceCell::new() };
-        Ok(Self { inner: Arc::new(inner), overrides: LimitOverrides::default(), limits, share })
+        let inner = Arc::new(Inner::new(config, Strategy::Cranelift, Arc::default())?);
+        let limits = Arc::clone(&inner.limits);
+        Ok(Self { inner, overrides: LimitOverrides::default(), limits, share, local: None })
     }
 
     /// The same engine, permits and cache with other limits for loading and running components. These overrides replace
@@ -280,6 +288,13 @@ impl Sandbox {
     /// # Errors
     /// [`LoadError`]: everything that can be wrong with a component, each by its own variant.
     pub async fn load(&self, wasm: Vec<u8>) -> Result<Component, LoadError> {
+        match &self.local {
+            Some(local) => Box::pin(self.load_with_either(local, wasm)).await,
+            None => self.compile_and_describe(wasm).await,
+        }
+    }
+
+    async fn compile_and_describe(&self, wasm: Vec<u8>) -> Result<Component, LoadError> {
         let size = wasm.len() as u64;
         let made = self.inner.workshop.make(wasm, &self.limits, &self.share).await?;
         let mut loaded = Loaded {
@@ -321,6 +336,9 @@ impl Sandbox {
         application: &ApplicationId,
         grant: &Grant,
     ) -> Result<Prepared, PrepareError> {
+        if let Some(winch) = self.winch_of(component) {
+            return winch.prepare(component, application, grant);
+        }
         for &interface in &component.0.interfaces {
             let request = grant::Request::Link(interface);
             grant::allows(application, grant, request)

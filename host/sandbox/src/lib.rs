@@ -34,6 +34,8 @@ mod state;
 mod text;
 
 pub use crate::compile::compile_main;
+#[doc(hidden)]
+pub use crate::component::local::record_local_build;
 pub use crate::component::{Component, Sandbox, World};
 pub use crate::config::{Compiler, Config};
 pub use crate::contract::WIT_FILES;

@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use barbless_domain::limits::{GuestLimits, Limit};
-use wasmtime::{Enabled, Engine, InstanceAllocationStrategy, PoolingAllocationConfig, Store, UpdateDeadline};
+use wasmtime::{Enabled, Engine, InstanceAllocationStrategy, PoolingAllocationConfig, Store, Strategy, UpdateDeadline};
 
 use crate::config::Config;
 use crate::error::SandboxError;
@@ -32,9 +32,10 @@ const IDLE_TICKS: u32 = 100;
 ///
 /// Garbage collection, exceptions, typed function references, threads and asynchronous components are not even built
 /// in: the features of the engine are chosen in the workspace manifest.
-pub(crate) fn settings(limits: &GuestLimits) -> wasmtime::Config {
+pub(crate) fn settings(limits: &GuestLimits, strategy: Strategy) -> wasmtime::Config {
     let mut config = wasmtime::Config::new();
     config
+        .strategy(strategy)
         .wasm_component_model(true)
         .concurrency_support(false)
         .epoch_interruption(true)
@@ -111,8 +112,8 @@ struct Pulse {
 }
 
 impl Machine {
-    pub(crate) fn new(config: &Config) -> Result<Self, SandboxError> {
-        let engine = Self::engine(config)?;
+    pub(crate) fn new(config: &Config, strategy: Strategy) -> Result<Self, SandboxError> {
+        let engine = Self::engine(config, strategy)?;
         let pulse = Arc::new(Pulse { in_flight: AtomicUsize::new(0), stop: AtomicBool::new(false) });
         let tick = config.tick.max(Duration::from_millis(1));
         let ticker = std::thread::Builder::new()
@@ -126,10 +127,10 @@ impl Machine {
         Ok(Self { engine, in_flight, pulse, ticker: Some(ticker) })
     }
 
-    fn engine(config: &Config) -> Result<Engine, SandboxError> {
-        let build = |strategy| {
-            let mut settings = settings(&config.limits);
-            settings.allocation_strategy(strategy);
+    fn engine(config: &Config, strategy: Strategy) -> Result<Engine, SandboxError> {
+        let build = |allocation| {
+            let mut settings = settings(&config.limits, strategy);
+            settings.allocation_strategy(allocation);
             Engine::new(&settings)
         };
         if config.pooling {

@@ -1,6 +1,6 @@
 //! Runs the initialisation of a core module at build time, and saves the resulting memory in the module.
 
-use wasmtime::{Config, Engine, Instance, Linker, Module, OptLevel, RegallocAlgorithm, Store, Val};
+use wasmtime::{Config, Engine, Instance, Linker, Module, OptLevel, RegallocAlgorithm, Store, Strategy, Val};
 use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 
 /// About a minute of instructions.
@@ -20,13 +20,10 @@ pub async fn preinitialize(module: &[u8]) -> Result<Vec<u8>, String> {
 async fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let wizer = Wizer::new();
     let (context, instrumented) = wizer.instrument(module)?;
-    let mut config = Config::new();
     // The code runs once, so compiling quickly matters more.
-    config.cranelift_opt_level(OptLevel::None).cranelift_regalloc_algorithm(RegallocAlgorithm::SinglePass);
-    config.max_wasm_stack(STACK_BYTES).async_stack_size(STACK_BYTES + (2 << 20));
-    let engine = Engine::new(config.consume_fuel(true))?;
-    let module = Module::new(&engine, instrumented)?;
-    let mut linker = Linker::new(&engine);
+    let module = compile(&instrumented, Strategy::Winch).or_else(|_| compile(&instrumented, Strategy::Cranelift))?;
+    let engine = module.engine();
+    let mut linker = Linker::new(engine);
     for import in module.imports().filter(|it| it.name() == "write") {
         if let Some(signature) = import.ty().func() {
             linker
@@ -35,13 +32,21 @@ async fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
         }
     }
     linker.define_unknown_imports_as_traps(&module)?;
-    let mut store = Store::new(&engine, ());
+    let mut store = Store::new(engine, ());
     store.set_fuel(FUEL)?;
     let instance = linker.instantiate_async(&mut store, &module).await?;
     for name in ["_initialize", wizer.get_init_func()] {
         instance.get_typed_func::<(), ()>(&mut store, name)?.call_async(&mut store, ()).await?;
     }
     wizer.snapshot(&context, &mut Initialized { store, instance }).await
+}
+
+fn compile(module: &[u8], strategy: Strategy) -> wasmtime::Result<Module> {
+    let mut config = Config::new();
+    config.strategy(strategy).generate_address_map(false).consume_fuel(true);
+    config.cranelift_opt_level(OptLevel::None).cranelift_regalloc_algorithm(RegallocAlgorithm::SinglePass);
+    config.max_wasm_stack(STACK_BYTES).async_stack_size(STACK_BYTES + (2 << 20));
+    Module::new(&Engine::new(&config)?, module)
 }
 
 struct Initialized {

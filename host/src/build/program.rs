@@ -47,6 +47,7 @@ pub(crate) struct Program {
 #[serde(default, rename_all = "camelCase")]
 struct Report {
     error: Option<String>,
+    notes: Vec<String>,
     folders: Option<BTreeSet<PathBuf>>,
     files: Option<BTreeSet<PathBuf>>,
     settings_check: bool,
@@ -145,6 +146,9 @@ impl Program {
         Stamp::new(&job.root, report, tools, started).add_to(&mut bytes);
         let hooks = self.package.join("hooks");
         fs::create_dir_all(&hooks).map_err(|source| BuildError::Write { path: hooks, source })?;
+        if self.language == Language::Go {
+            go::record_build(&self.component, &bytes);
+        }
         component::put(&self.component, &bytes)?;
         Ok(finished(name, &self.component, &bytes, begun.elapsed(), false))
     }

@@ -239,7 +239,7 @@ async fn start(
     runs_dir: Option<&Path>,
 ) -> Result<Session, Report> {
     let grants = grants(args.grants.as_deref())?;
-    let sandbox = setup::sandbox(cache(args))?.with_overrides(grants.limits(args.limits.overrides()));
+    let sandbox = setup::development_sandbox(cache(args))?.with_overrides(grants.limits(args.limits.overrides()));
     let runs = match runs_dir {
         Some(dir) => RunLog::open(dir).map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?,
         None => RunLog::in_memory(),

@@ -18,6 +18,9 @@ static SCAFFOLD: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/scaffold");
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
 
+/// The input of the Go scaffold's unit test.
+const GO_VALUES: &str = r#"{"greetingName": "Ada"}"#;
+
 pub(super) fn command(args: &New) -> Result<Exit, Report> {
     let shown = args.folder.display().to_string();
     let refuse = |why: &str| Report::new(Code::BadArguments.as_str(), why).at(&shown);
@@ -73,6 +76,7 @@ fn files(args: &New, name: &str) -> Result<Files, Report> {
         ("@OBJECT@", object.to_owned()),
         ("@KEY@", when(args.module, &format!("{key}."))),
         ("@PYTHON_KEY@", when(args.module, &format!("[\"{key}\"]"))),
+        ("@GO_VALUES@", if args.module { format!(r#"{{"{key}": {GO_VALUES}}}"#) } else { GO_VALUES.to_owned() }),
         ("@GO_KIND@", when(!args.module, "Application")),
         ("@RELEASE_NAME@", when(is_chart, "releaseName: instance\n")),
         ("@OPEN@", when(is_chart, "x-kubernetes-preserve-unknown-fields: true\n")),

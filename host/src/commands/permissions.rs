@@ -98,7 +98,7 @@ async fn missing(
     local_package::prepare_cluster(&cluster, &id, &script).await?;
     let local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), local_package::KUBERNETES_VERSION)?;
     let (_platform, facts) = tokio::sync::watch::channel(local.announce());
-    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+    let sandbox = setup::development_sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
     let services = Services::temporary(cluster, sandbox, "permissions", facts);
     let mut all = Findings::default();
     for settings in script.all_settings() {

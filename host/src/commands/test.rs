@@ -176,7 +176,8 @@ impl Bench {
             DevCluster::start(config).await.map_err(|error| Report::of(Code::DevClusterFailed.as_str(), &error))?;
         let cluster = Cluster::new(local_cluster::client_of(&devcluster));
         let (platform, facts) = watch::channel(Platform::default());
-        let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
+        let sandbox =
+            setup::development_sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
         let services = Services::temporary(cluster, sandbox, "test", facts);
         let trials = BTreeMap::new();
         Ok(Self { package: args.package.clone(), manifest, grants, services, devcluster, trials, _platform: platform })

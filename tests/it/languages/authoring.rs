@@ -27,6 +27,7 @@ fn a_new_rust_package_works() {
 #[test]
 fn a_new_go_package_works() {
     a_new_package_works("go");
+    super::go::unit_tests_of_the_scaffold_pass();
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::{fails, results, without_sources, write};
 /// The languages whose conformance hook implements them.
 pub(super) const LANGUAGES: &[&str] = &[
     // One on each line.
-    "rust",
+    "go", "rust",
 ];
 
 fn merge(target: &mut Value, changes: &Value) {

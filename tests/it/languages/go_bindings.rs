@@ -122,7 +122,8 @@ impl Generator<'_> {
         };
         match &self.resolve.types[id].kind {
             TypeDefKind::Record(record) => {
-                let fields = record.fields.iter().map(|it| format!("{} {}\n", exported(&it.name), self.go_type(&it.ty)));
+                let fields =
+                    record.fields.iter().map(|it| format!("{} {}\n", exported(&it.name), self.go_type(&it.ty)));
                 format!("type {name} struct {{\n{}}}", joined(fields, ""))
             }
             TypeDefKind::Enum(it) => {
@@ -148,7 +149,8 @@ impl Generator<'_> {
 
     fn flatten(&self, place: &str, ty: &Type) -> Vec<Flat> {
         let one = |core_type| vec![Flat { place: place.to_owned(), go_type: self.go_type(ty), core_type }];
-        let span = || ["address", "length"].iter().flat_map(|it| self.flatten(&format!("{place}.{it}"), &Type::U32)).collect();
+        let span =
+            || ["address", "length"].iter().flat_map(|it| self.flatten(&format!("{place}.{it}"), &Type::U32)).collect();
         match ty {
             Type::U8 | Type::U16 | Type::U32 => one("uint32"),
             Type::U64 => one("uint64"),
@@ -156,9 +158,11 @@ impl Generator<'_> {
             Type::Id(id) => match &self.resolve.types[*id].kind {
                 TypeDefKind::Enum(_) => one("uint32"),
                 TypeDefKind::List(_) => span(),
-                TypeDefKind::Record(record) => {
-                    record.fields.iter().flat_map(|it| self.flatten(&format!("{place}.{}", exported(&it.name)), &it.ty)).collect()
-                }
+                TypeDefKind::Record(record) => record
+                    .fields
+                    .iter()
+                    .flat_map(|it| self.flatten(&format!("{place}.{}", exported(&it.name)), &it.ty))
+                    .collect(),
                 other => panic!("the generator does not support {other:?} in parameters"),
             },
             other => panic!("the generator does not support {other:?} in parameters"),
@@ -178,8 +182,10 @@ impl Generator<'_> {
         if is_export {
             let (core, result) = (joined(core, ", "), result.unwrap());
             let variables = joined(declared().map(|it| format!("var {it}\n")), "");
-            let lifted = flat.iter().enumerate().map(|(index, it)| format!("{} = {}(p{index})\n", it.place, it.go_type));
-            let (lifted, arguments) = (joined(lifted, ""), joined(function.params.iter().map(|it| local(&it.name)), ", "));
+            let lifted =
+                flat.iter().enumerate().map(|(index, it)| format!("{} = {}(p{index})\n", it.place, it.go_type));
+            let (lifted, arguments) =
+                (joined(lifted, ""), joined(function.params.iter().map(|it| local(&it.name)), ", "));
             return format!(
                 "var {name} func({parameters}) {result}\n\n//go:wasmexport {path}#{symbol}\n\
                  func export{name}({core}) uint32 {{\n{variables}{lifted}return NewList({name}({arguments})).address\n}}"
@@ -187,9 +193,14 @@ impl Generator<'_> {
         }
         let core = joined(core.chain(result.iter().map(|_| "result uint32".to_owned())), ", ");
         let arguments = flat.iter().map(|it| format!("{}({})", it.core_type, it.place));
-        let call = format!("import{name}({})", joined(arguments.chain(result.iter().map(|_| "result.address".to_owned())), ", "));
+        let call = format!(
+            "import{name}({})",
+            joined(arguments.chain(result.iter().map(|_| "result.address".to_owned())), ", ")
+        );
         let wrapper = match &result {
-            Some(result) => format!("{result} {{\nresult := NewList({result}{{}})\n{call}\nreturn result.Items()[0]\n}}"),
+            Some(result) => {
+                format!("{result} {{\nresult := NewList({result}{{}})\n{call}\nreturn result.Items()[0]\n}}")
+            }
             None => format!("{{\n{call}\n}}"),
         };
         format!("//go:wasmimport {path} {symbol}\nfunc import{name}({core})\n\nfunc {name}({parameters}) {wrapper}")

@@ -16,6 +16,7 @@ mod fairness;
 mod jq;
 mod limits;
 mod loading;
+mod local_builds;
 mod runs;
 mod scripts;
 mod wasi;

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 
+use barbless_engine::run_store::component_digest;
 use include_dir::{Dir, include_dir};
 use wasm_encoder::{ConstExpr, DataSection, RawSection};
 use wasmparser::{Data, DataKind, Operator, Parser, Payload};
 use wit_component::StringEncoding;
 
 use super::{Job, Report};
-use crate::build::{BuildError, ProgramProblem};
+use crate::build::{BuildError, ProgramProblem, read_bounded};
 
 pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/go");
 
@@ -58,13 +59,19 @@ pub(super) fn is_program(folder: &Path) -> bool {
 
 pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
     let (tools, adapt) = (job.work.join("tools"), job.work.join("adapt"));
-    let mut compile = Command::new("go");
-    compile.args(["build", "-trimpath", "-buildvcs=false", "-o"]).arg(&adapt).current_dir(&tools);
+    // The tool parses the author's code, so it needs the version of Go that the author's go.mod selects.
+    let root = job.run(Command::new("go").args(["env", "GOROOT"]).current_dir(job.folder()), INSTALL)?;
+    let root = Path::new(root.trim());
+    let mut compile = Command::new(root.join("bin/go"));
+    compile.args(["build", "-trimpath", "-buildvcs=false", "-o"]).arg(&adapt).current_dir(&tools).env("GOROOT", root);
     job.run(compile.env("GOWORK", "off").env("GOFLAGS", "").env_remove("GOOS").env_remove("GOARCH"), INSTALL)?;
     let mut command = Command::new(adapt);
     command.arg("-replacements").arg(tools.join("_replacements")).arg("-work").arg(job.work);
     let mut report = job.report(command.args(["-prefix", &job.program.folder]).current_dir(job.folder()), INSTALL)?;
     report.files.get_or_insert_default().insert(job.folder().join("go.sum"));
+    for note in &report.notes {
+        tracing::warn!("{}: {note}", job.program.folder);
+    }
     let module = with_one_data_segment(&job.output("module.wasm")?)
         .map_err(|error| job.error(ProgramProblem::Failed, error.to_string()))?;
     let mut module = futures::executor::block_on(barbless_sandbox::preinitialize(&module)).unwrap_or_else(|why| {
@@ -81,6 +88,16 @@ pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
         .and_then(|world| wit_component::embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8))
         .map_err(|error| job.error(ProgramProblem::Failed, format!("{error:#}")))?;
     Ok((module, report))
+}
+
+/// Lets `dev`, `test` and `lint` compile a new component quickly. Call it before the file is replaced.
+pub(super) fn record_build(file: &Path, component: &[u8]) {
+    let Some(cache) = barbless_engine::setup::default_cache() else { return };
+    let replaces = read_bounded(file).ok().map(|it| component_digest(&it));
+    if let Err(error) = barbless_sandbox::record_local_build(&cache, &component_digest(component), replaces.as_deref())
+    {
+        tracing::debug!(%error, "the build cannot be recorded in the cache folder");
+    }
 }
 
 /// Go writes as many data segments as a module may have, which leaves none for the initialised memory.

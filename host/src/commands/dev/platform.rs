@@ -62,7 +62,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let (devcluster, server) = super::serve(args, Some(&kubeconfig), None).await?;
     let client = local_cluster::client_of(&devcluster);
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
-    let sandbox = setup::sandbox(super::cache(args))?.with_overrides(args.limits.overrides());
+    let sandbox = setup::development_sandbox(super::cache(args))?.with_overrides(args.limits.overrides());
     let operator =
         Box::pin(Operator::start(client, sandbox, config(args, &local, &http_grant, scratch.path())?)).await?;
     ui.heading(&format!("platform {}", args.package.display()));
