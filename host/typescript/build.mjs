@@ -1,84 +1,119 @@
-// Compiles a TypeScript project to a component. `barbless build` runs it in the project's folder.
+// Bundles a JavaScript or TypeScript project. `barbless build` runs it in the project's folder.
 //
 // Usage: node build.mjs WORK TOOLS PREFIX
 //
-// WORK holds wit/ and receives component.wasm. TOOLS is a cache folder. PREFIX is the project's folder in the package.
+// WORK holds wit/. It receives bundle.js and source-lines.js for QuickJS, or component.wasm for SpiderMonkey. TOOLS is a
+// cache folder. PREFIX is the project's folder in the package.
 
-import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { SourceMap } from "node:module";
 import path from "node:path";
 import process from "node:process";
-import { pathToFileURL } from "node:url";
+import { installDependencies, installTools } from "./npm.mjs";
+
+/** @typedef {import("./engine/trace.ts").SourceLines} SourceLines */
+/** @typedef {{ code: string, table: SourceLines, inputs: string[], used: string[] }} Bundle */
 
 const [work, tools, prefix] = process.argv.slice(2);
 const here = import.meta.dirname;
+/** The modules of the SDK that call an interface of the same name. */
+const INTERFACES = ["certificates", "cluster", "http", "password-hashes"];
+/** Uses of the web APIs that only SpiderMonkey has. */
+const SPIDERMONKEY_API =
+  /\b(?:new|extends) (Blob|File|FormData|(Custom)?Event|EventTarget|(Readable|Writable|Transform|Compression|Decompression)Stream)\b|\bsubtle\.(sign|verify|importKey)\(|\bnew TextDecoder\(["'](?![uU][tT][fF]-?8)/;
 
-/** @type {(cwd: string, ...args: string[]) => void} */
-function npm(cwd, ...args) {
-  execFileSync("npm", [...args, "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], { cwd, stdio: ["ignore", 2, 2] });
-}
-
-/** Installs the locked tools once. @returns {string} their folder */
-function installTools() {
-  const lock = fs.readFileSync(path.join(here, "package-lock.json"));
-  const folder = path.join(tools, `typescript-${createHash("sha256").update(lock).digest("hex").slice(0, 12)}`);
-  if (!fs.existsSync(folder)) {
-    fs.mkdirSync(tools, { recursive: true });
-    const scratch = fs.mkdtempSync(`${folder}-`);
-    try {
-      for (const name of ["package.json", "package-lock.json"]) fs.copyFileSync(path.join(here, name), path.join(scratch, name));
-      npm(scratch, "ci");
-      // Another build may have installed them meanwhile.
-      if (!fs.existsSync(folder)) fs.renameSync(scratch, folder);
-    } finally {
-      fs.rmSync(scratch, { recursive: true, force: true });
-    }
-  }
-  return folder;
-}
-
-/** The author's `file:line` for each line of the bundle, or "". @type {(code: string, map: string) => string[]} */
-function locations(code, map) {
-  const sourceMap = new SourceMap(JSON.parse(map));
-  return code.split("\n").map((text, line) => {
-    const entry = sourceMap.findEntry(line, text.length);
-    if (!("originalSource" in entry) || entry.generatedLine !== line) return "";
-    const file = entry.originalSource;
-    return file.startsWith("..") || file.includes("node_modules/") || file === "<stdin>" ? "" : `${prefix}/${file}:${entry.originalLine + 1}`;
+/** @type {(project: Bundle) => boolean} */
+function needsSpiderMonkey({ code, table }) {
+  return code.split("\n").some((text, line) => {
+    const use = /^\s*(\*|\/[/*])/.test(text) ? null : SPIDERMONKEY_API.exec(text);
+    // A library that tests for a class can do without it.
+    const isOptional = use?.[1] && table.files[table.lines[line][0]]?.includes("node_modules/") && code.includes(`typeof ${use[1]} `);
+    return use && !isOptional;
   });
 }
 
-const folder = installTools();
-const load = (/** @type {string} */ file) => import(pathToFileURL(path.join(folder, "node_modules", file)).href);
-const esbuild = await load("esbuild/lib/main.js");
-// ComponentizeJS reads wit/ through this shim, which gives access to no folder by default.
-(await load("@bytecodealliance/preview2-shim/dist/nodejs/filesystem.js"))._setPreopens({ [work]: work });
-const { componentize } = await load("@bytecodealliance/componentize-js/src/componentize.js");
-const manifest = JSON.parse(fs.readFileSync("package.json", "utf8"));
-if (Object.keys(manifest.dependencies ?? {}).length > 0) {
-  npm(".", fs.existsSync("package-lock.json") && !fs.existsSync("node_modules") ? "ci" : "install");
+/** The statement that gives `engine/trace.ts` the table. @type {(table: SourceLines) => string} */
+const statementOf = (table) => `globalThis.barblessSourceLines = ${JSON.stringify(JSON.stringify(table))};\n`;
+
+/** @type {(code: string, map: string) => SourceLines} */
+function sourceLines(code, map) {
+  const sourceMap = new SourceMap(JSON.parse(map));
+  /** @type {Map<string, number>} */
+  const files = new Map();
+  const lines = code.split("\n").map((text, line) => {
+    const entry = sourceMap.findEntry(line, text.length);
+    // A module that a `browser` field disables has no source.
+    const source = "originalSource" in entry && entry.generatedLine === line ? entry.originalSource : undefined;
+    if (!source || source === "<stdin>" || path.resolve(source).startsWith(here + path.sep)) return [];
+    const file = path.posix.join(prefix, source);
+    const index = files.get(file) ?? files.size;
+    files.set(file, index);
+    return [index, /** @type {{ originalLine: number }} */ (entry).originalLine + 1];
+  });
+  return { files: [...files.keys()], lines };
 }
-const sdk = (/** @type {string} */ name) => path.join(here, "sdk", name);
-const contents = `import ${JSON.stringify(`./${manifest.main ?? "index.ts"}`)}; export { processHooks } from ${JSON.stringify(sdk("runner.ts"))};`;
-const bundle = await esbuild.build({
-  stdin: { contents, resolveDir: process.cwd() },
-  alias: { barbless: sdk("index.ts"), "barbless/cluster": sdk("cluster.ts"), "barbless/http": sdk("http.ts") },
-  external: ["barbless:*"],
-  bundle: true, format: "esm", platform: "browser", target: "es2022", minifyWhitespace: false, legalComments: "none",
-  sourcemap: "external", outfile: "bundle.js", write: false, metafile: true,
-}).catch(() => process.exit(1)); // esbuild has printed the errors
-const [map, bundled] = bundle.outputFiles.map((/** @type {{text: string}} */ file) => file.text);
-const code = `${bundled}\nglobalThis.barblessLocations = ${JSON.stringify(locations(bundled, map))};\n`;
-const imports = ["cluster", "http"].filter((name) => code.includes(`"barbless:hooks/${name}@`)).map((name) => `import ${name};`);
-fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { include process-component; ${imports.join(" ")} }\n`);
-fs.writeFileSync(path.join(work, "bundle.js"), code);
-const { component } = await componentize({
-  sourcePath: path.join(work, "bundle.js"), witPath: path.join(work, "wit"), worldName: "typescript",
-  disableFeatures: ["http", "fetch-event"],
-});
-fs.writeFileSync(path.join(work, "component.wasm"), component);
-const inputs = Object.keys(bundle.metafile.inputs).map((file) => path.resolve(file));
-const files = inputs.filter((file) => !file.startsWith(here) && !file.includes("/node_modules/") && fs.existsSync(file));
-process.stdout.write(JSON.stringify({ files: [...files, ...["package.json", "package-lock.json"].map((name) => path.resolve(name))] }));
+
+/** @type {(contents: string, options: object) => Promise<Bundle>} */
+async function bundle(contents, options) {
+  const esbuild = await installTools(here, tools)("esbuild/lib/main.js");
+  const result = await esbuild.build({
+    stdin: { contents, resolveDir: process.cwd() },
+    bundle: true, format: "esm", platform: "browser", target: "es2022", legalComments: "none",
+    sourcemap: "external", sourcesContent: false, outfile: "bundle.js", write: false, metafile: true, ...options,
+  }).catch(() => process.exit(1)); // esbuild has printed the errors
+  const [map, code] = result.outputFiles.map((/** @type {{text: string}} */ file) => file.text);
+  const used = result.metafile.outputs["bundle.js"].imports.map((/** @type {{path: string}} */ it) => it.path);
+  return { code, table: sourceLines(code, map), inputs: Object.keys(result.metafile.inputs), used };
+}
+
+/** Builds a component with its own copy of SpiderMonkey. @type {(main: string, project: Bundle) => Promise<void>} */
+async function buildForSpiderMonkey(main, project) {
+  const file = (/** @type {string} */ name) => path.join(here, name);
+  const version = /^package barbless:hooks@(.+);/m.exec(fs.readFileSync(path.join(work, "wit", "world.wit"), "utf8"))?.[1];
+  // An interface that is imported must be granted.
+  const used = INTERFACES.filter((name) => project.used.includes(`barbless/${name}`));
+  const imports = ["log", "review", ...used].map((name) => [name, name.replace("-h", "H")]);
+  const checksSettings = /\bcheckSettings\b/.test(project.code);
+  const contents = `
+    ${imports.map(([name, key]) => `import * as ${key} from "barbless:hooks/${name}@${version}";`).join("\n")}
+    import { host } from ${JSON.stringify(file("sdk/host.ts"))};
+    ${main}
+    Object.assign(host, { ${imports.map(([, key]) => key).join()} });
+    export { processHooks, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
+  const alias = Object.fromEntries([["barbless", file("sdk/index.ts")], ...INTERFACES.map((it) => [`barbless/${it}`, file(`sdk/${it}.ts`)])]);
+  const { code, table } = await bundle(contents, { alias, external: ["barbless:*"] });
+  const items = ["review", ...used].map((name) => `import ${name};`).concat(checksSettings ? ["export check-settings;"] : []);
+  fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { include process-component; ${items.join(" ")} }\n`);
+  fs.writeFileSync(path.join(work, "bundle.js"), code + statementOf(table));
+
+  const load = installTools(file("spidermonkey"), tools);
+  // ComponentizeJS reads wit/ through this shim, which gives access to no folder by default.
+  (await load("@bytecodealliance/preview2-shim/dist/nodejs/filesystem.js"))._setPreopens({ [work]: work });
+  const { componentize } = await load("@bytecodealliance/componentize-js/src/componentize.js");
+  const { component } = await componentize({
+    sourcePath: path.join(work, "bundle.js"), witPath: path.join(work, "wit"), worldName: "typescript",
+    disableFeatures: ["http", "fetch-event"],
+  });
+  fs.writeFileSync(path.join(work, "component.wasm"), component);
+}
+
+const manifest = JSON.parse(fs.readFileSync("package.json", "utf8"));
+const engine = manifest.barbless?.engine;
+if (![undefined, "quickjs", "spidermonkey"].includes(engine)) {
+  process.stderr.write(`${prefix}/package.json: barbless.engine is ${JSON.stringify(engine)}; write "quickjs" or "spidermonkey"\n`);
+  process.exit(1);
+}
+const installed = installDependencies(manifest);
+const sourcesReadAtMs = installed ? Date.now() + 1 : undefined;
+const main = `import ${JSON.stringify(`./${manifest.main ?? "index.ts"}`)};`;
+const project = await bundle(main, { external: ["barbless", ...INTERFACES.map((name) => `barbless/${name}`)] });
+// A project that names no engine was made when there was only SpiderMonkey.
+if (engine === "spidermonkey" || (engine === undefined && needsSpiderMonkey(project))) {
+  await buildForSpiderMonkey(main, project);
+} else {
+  fs.writeFileSync(path.join(work, "bundle.js"), project.code);
+  fs.writeFileSync(path.join(work, "source-lines.js"), statementOf(project.table));
+}
+const sources = project.inputs.filter((file) => !file.includes("node_modules/") && fs.existsSync(file));
+const files = [...sources, "package.json", "package-lock.json", "tsconfig.json"].map((file) => path.resolve(file));
+process.stdout.write(JSON.stringify({ files, sourcesReadAtMs }));

@@ -13,6 +13,7 @@ mod authoring;
 mod credentials;
 mod go;
 mod go_bindings;
+mod javascript;
 mod native;
 mod requests;
 

@@ -12,7 +12,7 @@ use crate::world::root;
 /// Paths that are not scanned: tests, the table itself, and code that speaks the vocabulary of Kubernetes, Argo CD, jq,
 /// Go or Helm.
 const SKIPPED: &str = "node_modules tests tests.rs benches examples target domain/src/fixtures.rs reason/table.rs \
-    host/scaffold host/devcluster host/health host/jq guest-sdk/macros \
+    host/scaffold host/devcluster host/health host/jq host/quickjs guest-sdk/macros \
     template/src/funcs template/src/gofmt template/src/gofmt.rs template/src/yaml template/src/generated \
     template/src/object.rs template/src/chart.rs template/src/render.rs cluster/src/crd cluster/src/crd.rs";
 

@@ -5,6 +5,7 @@ pub mod chart_files;
 mod checkout;
 pub mod credentials;
 pub mod platform;
+pub mod scripts;
 
 use std::fs;
 use std::io::Read as _;
@@ -90,7 +91,7 @@ pub fn read(folder: &Path) -> Result<PackageSource, Report> {
             .at(shown)
             .hint("pass the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz)"));
     }
-    Ok(checkout::scan_hooks(folder).record(below(folder, "")?))
+    scripts::add_from_folder(checkout::scan_hooks(folder).record(below(folder, "")?), folder)
 }
 
 /// Reads a package folder, a chart folder or a chart archive.

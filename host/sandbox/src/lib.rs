@@ -10,6 +10,8 @@
 
 pub mod config;
 pub mod error;
+#[doc(hidden)]
+pub mod javascript;
 pub mod jq;
 #[doc(hidden)]
 pub mod script;

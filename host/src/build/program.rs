@@ -51,6 +51,8 @@ struct Report {
     folders: Option<BTreeSet<PathBuf>>,
     files: Option<BTreeSet<PathBuf>>,
     settings_check: bool,
+    /// Set if the tool itself changed files before it read the sources, as npm does with its lock file.
+    sources_read_at_ms: Option<u64>,
 }
 
 /// One build, with its temporary folder.
@@ -124,6 +126,7 @@ impl Program {
         };
         if !options.force
             && let Ok(bytes) = read_bounded(&self.component)
+            && !(self.language == Language::TypeScript && typescript::has_other_interpreter(&bytes))
             // Another tool's component of that name is replaced only by `--force`, or if the folder has opted in.
             && Stamp::is_current(&bytes, &root, tools).unwrap_or_else(|| self.is_for_deckhouse())
         {

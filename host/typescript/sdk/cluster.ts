@@ -1,10 +1,10 @@
 /** Reads objects during a run. The grant must name the interface `cluster`, and the verb `watch` for the kind. */
 
-import * as cluster from "barbless:hooks/cluster@0.1.2";
+import { host } from "./host.ts";
 import { type KubernetesObject, type ObjectRef, RequestError } from "./index.ts";
 
 export function get<T = KubernetesObject>({ apiVersion, kind, namespace = "", name }: ObjectRef): T | undefined {
-  const text = RequestError.around(() => cluster.get(apiVersion, kind, namespace, name));
+  const text = RequestError.around(() => host.cluster.get(apiVersion, kind, namespace, name));
   return text === undefined ? undefined : (JSON.parse(text) as T);
 }
 
@@ -14,6 +14,6 @@ export function list<T = KubernetesObject>(
   kind: string,
   { namespace = "", labelSelector = "", fieldSelector = "" } = {},
 ): T[] {
-  const texts = RequestError.around(() => cluster.list(apiVersion, kind, namespace, labelSelector, fieldSelector));
+  const texts = RequestError.around(() => host.cluster.list(apiVersion, kind, namespace, labelSelector, fieldSelector));
   return texts.map((text) => JSON.parse(text) as T);
 }

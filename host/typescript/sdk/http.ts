@@ -1,6 +1,6 @@
 /** Sends HTTP requests. The grant must name the interface `http`, and both it and package.yaml must list the host. */
 
-import * as http from "barbless:hooks/http@0.1.2";
+import { host } from "./host.ts";
 import { RequestError } from "./index.ts";
 
 export interface RequestOptions {
@@ -21,6 +21,6 @@ export interface Response {
 /** Returns a response with any status. Redirects are not followed. */
 export function send(url: string, { method = "GET", headers = {}, body = "", timeoutMs = 0 }: RequestOptions = {}): Response {
   const request = { method, url, headers: Object.entries(headers), body: new TextEncoder().encode(body), timeoutMs };
-  const response = RequestError.around(() => http.send(request));
+  const response = RequestError.around(() => host.http.send(request));
   return { ...response, headers: Object.fromEntries(response.headers), text: () => new TextDecoder().decode(response.body) };
 }

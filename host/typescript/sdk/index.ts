@@ -1,4 +1,6 @@
-/** Write hooks for Barbless in TypeScript. */
+/** Write hooks for Barbless in JavaScript or TypeScript. */
+
+import type { HookError } from "./contract/barbless-hooks-types.js";
 
 export interface KubernetesObject {
   apiVersion: string;
@@ -24,6 +26,8 @@ interface Queued {
   name: string;
   queue?: string;
   allowFailure?: boolean;
+  group?: string;
+  includeSnapshotsFrom?: string[];
 }
 
 export interface KubernetesBinding extends Queued {
@@ -32,9 +36,29 @@ export interface KubernetesBinding extends Queued {
   nameSelector?: { matchNames: string[] };
   labelSelector?: LabelSelector;
   namespace?: { nameSelector?: { matchNames: string[] }; labelSelector?: LabelSelector };
+  fieldSelector?: { matchExpressions: { field: string; operator: "Equals" | "NotEquals"; value: string }[] };
   jqFilter?: string;
+  keepFullObjectsInMemory?: boolean;
+  waitForSynchronization?: boolean;
   executeHookOnEvent?: ("Added" | "Modified" | "Deleted")[];
   executeHookOnSynchronization?: boolean;
+}
+
+export interface AdmissionBinding {
+  /** A DNS name of at least three labels. */
+  name: string;
+  rules: { apiGroups: string[]; apiVersions: string[]; resources: string[]; operations: string[]; scope?: string }[];
+  failurePolicy?: "Fail" | "Ignore";
+  timeoutSeconds?: number;
+  labelSelector?: LabelSelector;
+  namespace?: { labelSelector: LabelSelector };
+  matchConditions?: { name: string; expression: string }[];
+}
+
+export interface ConversionBinding {
+  name: string;
+  crdName: string;
+  conversions: { fromVersion: string; toVersion: string }[];
 }
 
 type Stage = "onStartup" | "beforeHelm" | "afterHelm" | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
@@ -45,6 +69,12 @@ export interface Bindings extends Partial<Record<Stage, number>> {
   kubernetes?: KubernetesBinding[];
   /** Runs after each apply and periodically. While the hook throws, the application is not ready. */
   readiness?: { periodSeconds?: number };
+  /** Webhooks are for modules only. The hook responds through `ctx.review`. */
+  kubernetesValidating?: AdmissionBinding[];
+  kubernetesMutating?: AdmissionBinding[];
+  kubernetesCustomResourceConversion?: ConversionBinding[];
+  /** The rate limit for schedules and events. */
+  settings?: { executionMinInterval: string; executionBurst: number };
 }
 
 export interface PatchOptions {
@@ -64,10 +94,39 @@ export interface Patches {
   mergePatch(target: ObjectRef, patch: object, options?: PatchOptions): void;
   jsonPatch(target: ObjectRef, patch: { op: string; path: string; value?: unknown; from?: string }[], options?: PatchOptions): void;
   jqPatch(target: ObjectRef, program: string, options?: PatchOptions): void;
-  delete(target: ObjectRef): void;
+  /** The default propagation is `Background`. */
+  delete(target: ObjectRef, options?: { propagation?: "Background" | "Foreground" | "Orphan"; ignoreHookError?: boolean }): void;
 }
 
 export type Labels = Record<string, string>;
+
+/** A change that triggered the run. */
+export interface ChangeEvent<T = KubernetesObject> {
+  binding: string;
+  type: "Added" | "Modified" | "Deleted";
+  /** The result of the binding's jqFilter or, without one, the object. */
+  object: T;
+}
+
+/** The field `request` of an AdmissionReview or a ConversionReview. */
+export interface ReviewRequest<T = KubernetesObject> {
+  operation?: string;
+  object?: T;
+  oldObject?: T;
+  objects?: T[];
+  desiredAPIVersion?: string;
+  [field: string]: unknown;
+}
+
+/** Only for the run of a webhook binding, which must respond exactly once. */
+export interface Review {
+  request<T = KubernetesObject>(): ReviewRequest<T>;
+  /** A mutating binding passes the whole object as it should be. */
+  allow(response?: { warnings?: string[]; object?: object }): void;
+  deny(reason: string): void;
+  /** The objects of a conversion in the desired version, in the same order. */
+  converted(objects: object[]): void;
+}
 
 export interface Context<Settings> {
   /** The name of the binding or stage that triggered the run. */
@@ -83,6 +142,9 @@ export interface Context<Settings> {
   };
   /** The results of the binding's jqFilter or, without one, the objects. */
   snapshot<T = KubernetesObject>(binding: string): T[];
+  /** Empty unless a kubernetes binding without a group triggered the run. */
+  events<T = KubernetesObject>(): ChangeEvent<T>[];
+  review: Review;
   patches: Patches;
   /** The series of a group stay until a run expires the group, or writes to the group without them. */
   metrics: Record<"add" | "set" | "observe", (name: string, value: number, labels?: Labels, group?: string) => void> & {
@@ -96,17 +158,32 @@ export type Handler<Settings> = (context: Context<Settings>) => void | Promise<v
 /** @internal */
 export const hooks: { name: string; bindings: Bindings; handler: Handler<never> }[] = [];
 
-/** Registers a hook. Call it at the top level, which runs once, at build time. */
+/** Registers a hook. Call it at the top level. */
 export function hook<Settings = Record<string, unknown>>(name: string, bindings: Bindings, handler: Handler<Settings>): void {
   hooks.push({ name, bindings, handler });
 }
 
-/** A failed request. `code` is `forbidden`, `kind-not-served`, `denied` or `failed`. */
+/** Throws to reject the settings. It can return warnings. */
+export type SettingsCheck<Settings> = (settings: Settings) => Warnings | Promise<Warnings>;
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most checks return nothing
+type Warnings = string[] | void;
+
+/** @internal */
+export const settingsChecks: SettingsCheck<never>[] = [];
+
+/** Registers a check that runs before settings are used. Call it at the top level. */
+export function checkSettings<Settings = Record<string, unknown>>(check: SettingsCheck<Settings>): void {
+  settingsChecks.push(check);
+}
+
+/** A failed call to the host. The `code` of a request is `forbidden`, `kind-not-served`, `denied` or `failed`. */
 export class RequestError extends Error {
   override name = "RequestError";
+  readonly code: string;
 
-  constructor(readonly code: string, message: string) {
+  constructor(code: string, message: string) {
     super(message);
+    this.code = code;
   }
 
   /** @internal */
@@ -114,8 +191,10 @@ export class RequestError extends Error {
     try {
       return call();
     } catch (error) {
-      const { payload } = error as { payload?: { tag: string; val: string } };
-      throw payload ? new RequestError(payload.tag, payload.val) : error;
+      const { payload } = error as { payload?: { tag: string; val: string } | HookError };
+      if (!payload) throw error;
+      if ("tag" in payload) throw new RequestError(payload.tag, payload.val);
+      throw new RequestError(payload.code, payload.message + (payload.hint ? `; ${payload.hint}` : ""));
     }
   }
 }

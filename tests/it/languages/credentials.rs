@@ -9,7 +9,10 @@ use super::{fails, results, without_sources, write};
 /// The languages whose conformance hook implements them.
 pub(super) const LANGUAGES: &[&str] = &[
     // One on each line.
-    "go", "rust",
+    "go",
+    "rust",
+    "rust",
+    "typescript",
 ];
 
 fn merge(target: &mut Value, changes: &Value) {

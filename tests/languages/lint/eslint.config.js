@@ -1,4 +1,10 @@
 import js from "@eslint/js";
 import typescript from "typescript-eslint";
 
-export default [{ ignores: ["node_modules"] }, js.configs.recommended, ...typescript.configs.strict];
+export default [
+  { ignores: ["node_modules", "**/sdk/contract"] },
+  js.configs.recommended,
+  ...typescript.configs.strict,
+  // These use the globals of the interpreter, and the tests run them.
+  { files: ["**/javascript/hooks/*.js"], rules: { "no-undef": "off" } },
+];

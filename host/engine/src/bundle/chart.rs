@@ -38,8 +38,11 @@ pub fn metadata(path: &Path) -> Result<PackageSource, Report> {
 /// Reads a chart folder or archive.
 pub fn read(path: &Path) -> Result<PackageSource, Report> {
     let mut files = chart_files::read(path, chart_files::Selection::Package)?.0;
+    if is_archive(path) {
+        super::scripts::add_to_files(&mut files);
+    }
     retain_package_files(&mut files);
-    source_of(files)
+    super::scripts::add_from_folder(source_of(files)?, path)
 }
 
 /// Whether unpacked files are those of a chart.

@@ -69,6 +69,7 @@ pub(super) fn unpack_chart(archive: &[u8]) -> Result<PackageSource, Failure> {
 
 fn package_of(mut tree: Tree) -> Result<PackageSource, Failure> {
     let mut hooks = HookScan::default();
+    bundle::scripts::add_to_files(&mut tree.files);
     if bundle::chart::has_chart_metadata(&tree.files) {
         bundle::chart::retain_package_files(&mut tree.files);
     } else {

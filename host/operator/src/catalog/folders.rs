@@ -41,6 +41,9 @@ impl Place {
             (path, path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))).hash(&mut hasher);
             Ok(())
         };
+        for script in bundle::scripts::paths(folder, "hooks") {
+            let _ = visit(&folder.join(script), "");
+        }
         let walked = if chart::is_archive(folder) {
             visit(folder, "")
         } else if chart::is_chart(folder) {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use barbless_engine::run_store::component_digest;
+use barbless_sandbox::script;
 use include_dir::{Dir, DirEntry};
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +26,8 @@ pub(super) struct Stamp {
 
 impl Stamp {
     pub(super) fn new(root: &Path, report: Report, tools: Option<&Dir<'_>>, started: SystemTime) -> Self {
+        let started =
+            report.sources_read_at_ms.map_or(started, |it| SystemTime::UNIX_EPOCH + Duration::from_millis(it));
         let inner = |paths: Option<BTreeSet<PathBuf>>| {
             paths.iter().flatten().map(|it| relative(&canonical(it), root)).collect()
         };
@@ -43,12 +46,24 @@ impl Stamp {
 
     /// `None` for a component without a stamp.
     pub(super) fn is_current(bytes: &[u8], root: &Path, tools: Option<&Dir<'_>>) -> Option<bool> {
-        let stamp = serde_json::from_slice::<Self>(component::section(bytes, SECTION)?);
+        let text = match script::split(bytes) {
+            Some((_, source)) => source.rsplit(|it| *it == b'\n').next()?.strip_prefix(SECTION.as_bytes())?,
+            None => component::section(bytes, SECTION)?,
+        };
+        let stamp = serde_json::from_slice::<Self>(text);
         Some(stamp.is_ok_and(|it| it.digest == it.compute(root, tools)))
     }
 
+    /// In a script component it is the last line of the script, which interpreters ignore. A section of its own would
+    /// keep the component from sharing the machine code of its interpreter.
     pub(super) fn add_to(&self, bytes: &mut Vec<u8>) {
-        component::add_section(bytes, SECTION, &serde_json::to_vec(self).unwrap_or_default());
+        let text = serde_json::to_vec(self).unwrap_or_default();
+        match script::split(bytes) {
+            Some((interpreter, source)) => {
+                *bytes = script::attach(interpreter, &[source, b"\n", SECTION.as_bytes(), &text].concat());
+            }
+            None => component::add_section(bytes, SECTION, &text),
+        }
     }
 
     fn paths(&self, root: &Path) -> BTreeSet<PathBuf> {

@@ -46,7 +46,9 @@ impl Watcher {
 
     /// Takes the components as they are now for loaded, after a build. A source that changed meanwhile still counts.
     pub(super) fn accept_components(&mut self) {
-        let is_output = |path: &Path| path.extension().is_some_and(|it| it == "wasm" || it == "lock");
+        let is_output = |path: &Path| {
+            path.ends_with("package-lock.json") || path.extension().is_some_and(|it| it == "wasm" || it == "lock")
+        };
         self.loaded.retain(|path, _| !is_output(path));
         self.loaded.extend(self.files().into_iter().filter(|(path, _)| is_output(path)));
     }

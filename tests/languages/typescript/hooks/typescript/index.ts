@@ -1,6 +1,8 @@
-import { type Bindings, RequestError, hook } from "barbless";
+import { type Bindings, RequestError, checkSettings, hook } from "barbless";
+import * as certificates from "barbless/certificates";
 import { get, list } from "barbless/cluster";
 import { send } from "barbless/http";
+import * as passwordHashes from "barbless/password-hashes";
 
 const bindings: Bindings = {
   beforeHelm: 10,
@@ -59,6 +61,17 @@ hook<{ action: string; url: string; method: string }>("conformance", bindings, a
         set("foreignIsForbidden", error instanceof RequestError && error.code === "forbidden");
       }
       return;
+    case "certificates": {
+      const spec = { commonName: "web", dnsNames: [ctx.values.get<string>("/internal/dnsName") ?? ""], ipAddresses: ["10.0.0.1"] };
+      const tls = certificates.ensure(ctx.values.get("/internal/tls"), spec);
+      set("client", certificates.ensureLeaf(tls.ca, ctx.values.get("/internal/client"), { commonName: "client" }));
+      return set("tls", tls);
+    }
+    case "password": {
+      const [password = "", hash] = ["password", "hash"].map((name) => ctx.values.get<string>(`/internal/${name}`));
+      set("matched", hash !== undefined && passwordHashes.verify(password, hash));
+      return set("hash", passwordHashes.ensure(hash, password));
+    }
     case "http": {
       const response = send(settings.url, { method: settings.method });
       set("status", response.status);
@@ -69,4 +82,8 @@ hook<{ action: string; url: string; method: string }>("conformance", bindings, a
 
 hook<{ action: string }>("readiness", { readiness: {} }, ({ settings }) => {
   if (settings.action === "error") throw new Error("no replica is available");
+});
+
+checkSettings<{ action: string }>(({ action }) => {
+  if (action === "rejected") throw new Error("no such action");
 });

@@ -1,0 +1,156 @@
+/** Runs hooks in a unit test, for example with Vitest. Grants and schemas are not checked; `barbless test` does that. */
+
+import { type Outputs, type Tree, contextOf } from "./context.ts";
+import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
+import { type Host, host } from "./host.ts";
+import { type ChangeEvent, type Context, type KubernetesObject, type ReviewRequest, hooks, settingsChecks } from "./index.ts";
+
+export interface TestRequest {
+  method: string;
+  url: string;
+  headers: Record<string, string>;
+  body: string;
+}
+
+export interface TestInput<Settings = object> {
+  binding?: string;
+  /** Default: the application `test` in the namespace `default`. */
+  instance?: Context<Settings>["instance"];
+  settings?: Settings;
+  values?: object;
+  /** For each binding, the results of its jqFilter or, without one, the objects. */
+  snapshots?: Record<string, unknown[]>;
+  events?: ChangeEvent<unknown>[];
+  /** The request of a webhook. */
+  review?: ReviewRequest<unknown>;
+  /** The objects that `barbless/cluster` finds. */
+  cluster?: KubernetesObject[];
+  /** Responds to `barbless/http`, and in `runHook` also to `fetch`. Without it, each request fails. */
+  http?(request: TestRequest): { status?: number; headers?: Record<string, string>; body?: string };
+}
+
+export interface TestResult {
+  /** The values after the run. */
+  values: Tree;
+  /** For example `{ operation: "Create", object }` or `{ operation: "MergePatch", kind, name, mergePatch }`. */
+  operations: object[];
+  metrics: object[];
+  logs: { level: string; message: string; fields: Record<string, string> }[];
+  requests: TestRequest[];
+  /** The response of a webhook. */
+  answer?: { allowed: boolean; message?: string; warnings?: string[]; object?: unknown } | { converted: unknown[] };
+}
+
+const TERM = /^(?<not>!?)\s*(?<key>[^\s=!]+)\s*(?:(?<operator>==?|!=|notin|in)\s*\(?(?<values>[^)]*)\)?)?$/;
+
+/** Whether an object matches a selector in the syntax of kubectl. */
+function matches(selector: string, valueOf: (key: string) => unknown): boolean {
+  return selector.split(/,(?![^(]*\))/).filter(Boolean).every((text) => {
+    const term = TERM.exec(text.trim())?.groups;
+    if (!term) throw new SyntaxError(`'${selector}' is not a selector`);
+    const value = valueOf(term.key);
+    if (!term.operator) return (value === undefined) === Boolean(term.not);
+    const isListed = value !== undefined && term.values.split(",").some((it) => it.trim() === String(value));
+    return isListed !== ["!=", "notin"].includes(term.operator);
+  });
+}
+
+function clusterOf(objects: KubernetesObject[], own?: string): Host["cluster"] {
+  const select = (apiVersion: string, kind: string, namespace: string) => {
+    const wanted = namespace || own;
+    return objects.filter((it) => it.apiVersion === apiVersion && it.kind === kind && (!wanted || (it.metadata.namespace ?? wanted) === wanted));
+  };
+  const field = (object: unknown, path: string) => path.split(".").reduce((node, key) => (node as Tree | undefined)?.[key], object) ?? "";
+  return {
+    get: (apiVersion, kind, namespace, name) => JSON.stringify(select(apiVersion, kind, namespace).find((it) => it.metadata.name === name)),
+    list: (apiVersion, kind, namespace, labels, fields) =>
+      select(apiVersion, kind, namespace)
+        .filter((it) => matches(labels, (key) => it.metadata.labels?.[key]) && matches(fields, (key) => field(it, key)))
+        .map((it) => JSON.stringify(it)),
+  };
+}
+
+const placeholder = (name: string): KeyPair => ({ certificate: `certificate of ${name}`, key: `key of ${name}` });
+
+function hostOf(input: TestInput<unknown>, namespace: string | undefined, result: TestResult): Host {
+  return {
+    cluster: clusterOf(input.cluster ?? [], namespace),
+    log: { write: (level, message, fields) => void result.logs.push({ level, message, fields: Object.fromEntries(fields) }) },
+    http: {
+      send({ method, url, headers, body }) {
+        const request = { method, url, headers: Object.fromEntries(headers), body: new TextDecoder().decode(body) };
+        result.requests.push(request);
+        if (!input.http) throw new Error(`${method} ${url}: the test has no response; pass the option http`);
+        const response = input.http(request);
+        return { status: response.status ?? 200, headers: Object.entries(response.headers ?? {}), body: new TextEncoder().encode(response.body) };
+      },
+    },
+    review: {
+      request: () => JSON.stringify(input.review ?? {}),
+      respond({ tag, val }) {
+        if (tag === "deny") result.answer = { allowed: false, message: val };
+        else if (tag === "converted") result.answer = { converted: val.map((it) => JSON.parse(it)) };
+        else result.answer = { allowed: true, warnings: val.warnings, object: val.object && JSON.parse(val.object) };
+      },
+    },
+    certificates: {
+      ensure: (existing, spec) => existing ?? { ca: placeholder("CA"), leaf: placeholder(spec.commonName), caBundle: placeholder("CA").certificate },
+      ensureLeaf: (_ca, existing, spec) => existing ?? placeholder(spec.commonName),
+    },
+    passwordHashes: {
+      ensure: (_existing, password) => `hash of ${password}`,
+      verify: (password, hash) => hash === `hash of ${password}`,
+    },
+  };
+}
+
+/**
+ * A context for a function that takes one. `result` shows what has been done with it.
+ *
+ * Certificates and password hashes are placeholder texts, and an existing certificate is never renewed. The modules of
+ * the SDK use the latest context, so do not run the tests of one file concurrently.
+ */
+export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): { ctx: Context<Settings>; result: TestResult } {
+  const { binding = "", instance = { name: "test", namespace: "default" }, settings = {}, events = [] } = input;
+  const outputs: Outputs = { operations: [], values: [], metrics: [] };
+  const values = structuredClone(input.values ?? {}) as Tree;
+  const result = { values, operations: outputs.operations, metrics: outputs.metrics, logs: [], requests: [] };
+  Object.assign(host, hostOf(input, instance.namespace, result));
+  const snapshot = (name: string) => structuredClone(input.snapshots?.[name]);
+  return { ctx: contextOf({ binding, instance, settings, values, valuesPrefix: "", snapshot, events }, outputs), result };
+}
+
+async function testFetch(...[resource, options]: Parameters<typeof fetch>): Promise<Response> {
+  const request = new Request(resource, options);
+  const headers: [string, string][] = [];
+  request.headers.forEach((value, name) => headers.push([name, value]));
+  const body = new Uint8Array(await request.arrayBuffer());
+  const response = host.http.send({ method: request.method, url: request.url, headers, body, timeoutMs: 0 });
+  return new Response(response.body.length > 0 ? response.body.slice() : null, response);
+}
+
+/** Runs the registered hook of this name, and throws what it throws. Import the file that registers it first. */
+export async function runHook<Settings = Tree>(name: string, input: TestInput<Settings> = {}): Promise<TestResult> {
+  const hook = hooks.find((it) => it.name === name);
+  if (!hook) throw new RangeError(`there is no hook '${name}'; import the file that registers it`);
+  const empty = Object.fromEntries((hook.bindings.kubernetes ?? []).map((it) => [it.name, []]));
+  const { ctx, result } = testContext({ ...input, snapshots: { ...empty, ...input.snapshots } });
+  const original = globalThis.fetch;
+  globalThis.fetch = testFetch;
+  try {
+    await hook.handler(ctx as Context<never>);
+  } finally {
+    globalThis.fetch = original;
+  }
+  return result;
+}
+
+/** Runs the registered settings checks. Returns their warnings, and throws what they throw. */
+export async function runSettingsChecks(settings: object): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const check of settingsChecks) {
+    const result = await check(settings as never);
+    if (Array.isArray(result)) warnings.push(...result);
+  }
+  return warnings;
+}

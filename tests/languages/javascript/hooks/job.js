@@ -1,0 +1,1 @@
+throw new Error("a file that does not import the SDK must not run");
