@@ -11,7 +11,6 @@ pub(super) const LANGUAGES: &[&str] = &[
     // One on each line.
     "go",
     "rust",
-    "rust",
     "typescript",
 ];
 
