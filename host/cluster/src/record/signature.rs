@@ -136,9 +136,14 @@ impl Record {
         let signature: String = chart_files::read(&self.document, FILE).unwrap_or_default();
         let is_valid = key.verifies(&self.application, &content(&self.document), &signature);
         self.signature = if is_valid { Signature::Valid(key.clone()) } else { Signature::Invalid };
-        if self.unsigned_identity().is_some() {
-            // To an operator, it is a record of Helm's: adopting it makes a signed revision.
-            (self.written_by_helm, self.digest) = (true, String::new());
+        self.disown_if_standalone();
+    }
+
+    /// Internal. Makes a revision of the command line one of Helm's, unless it is signed. Adopting it makes a signed revision.
+    #[doc(hidden)]
+    pub fn disown_if_standalone(&mut self) {
+        if !self.is_signed() && self.is_standalone() {
+            (self.signature, self.written_by_helm, self.digest) = (Signature::Invalid, true, String::new());
         }
     }
 

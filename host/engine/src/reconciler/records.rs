@@ -33,7 +33,11 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 /// The revisions of the application, oldest first. A forged one stops all but a deletion: going on without it would lose the
 /// generated values.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+    let mut history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+    if intent.desired.take_over && !env.instance.is_standalone {
+        // A preview has no key, and must read these records as the operator does.
+        history.iter_mut().for_each(Record::disown_if_standalone);
+    }
     let may_adopt = intent.desired.take_over || intent.desired.deleting;
     if !may_adopt && Record::awaiting_adoption(&history).is_some_and(Record::is_standalone) {
         return Err(Code::ReleaseNotAdopted

@@ -38,7 +38,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
     }
     let Preview { permissions, .. } = match &session {
-        Some(session) => Box::pin(operator::preview(session, request, &release, &draft)).await?,
+        Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,
         None => Box::pin(preview_offline(request, &draft)).await?,
     };
     let (application, package) = (&release.id, &request.manifest.name);
@@ -71,7 +71,6 @@ async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview
             purpose: Some(Purpose::SurveyInstall),
             platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
             is_standalone: false,
-            inherited: serde_json::Map::new(),
             cluster: String::new(),
         };
         preview::of(client, request, draft, setup).await

@@ -32,20 +32,13 @@ pub(super) const POLL: Duration = Duration::from_millis(250);
 const SETTLED: Duration = Duration::from_secs(5);
 
 /// A dry run cannot know the operator's grant, so it assumes that all is granted.
-pub(super) async fn preview(
-    session: &Session,
-    request: &Request<'_>,
-    release: &Release,
-    draft: &Draft,
-) -> Result<Preview, Report> {
-    let adopted = release.current().filter(|_| release.is_standalone());
+pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
     let version = ask(session, session.cluster.version()).await?;
     let setup = Setup {
         grants: Grants::AsAsked,
         purpose: Some(Purpose::Preview),
         platform: LocalPlatform::of_package(&request.chart.path, None, &version)?,
         is_standalone: false,
-        inherited: adopted.and_then(|it| it.settings.as_object().cloned()).unwrap_or_default(),
         cluster: terminal::cluster_name(session, "through the operator"),
     };
     Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
@@ -69,7 +62,7 @@ pub(super) async fn apply(
     if repository.name != LOCAL {
         draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
     }
-    let preview = match Box::pin(preview(session, request, release, &draft)).await {
+    let preview = match Box::pin(preview(session, request, &draft)).await {
         Ok(preview) => Some(preview),
         Err(report) if operator_may_succeed(request, &report, &draft) => {
             output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));

@@ -18,7 +18,6 @@ use barbless_engine::reconciler::{self, ApprovalSource, AutoGrant, DeletionAppro
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup;
 use barbless_sandbox::Sandbox;
-use serde_json::{Map, Value};
 use tokio::sync::watch;
 
 use super::Request;
@@ -42,8 +41,6 @@ pub(super) struct Setup {
     pub(super) purpose: Option<Purpose>,
     pub(super) platform: LocalPlatform,
     pub(super) is_standalone: bool,
-    /// Values that the operator will find beneath the settings, and this process does not.
-    pub(super) inherited: Map<String, Value>,
     /// The cluster, in words.
     pub(super) cluster: String,
 }
@@ -84,9 +81,7 @@ pub(super) async fn of(
     let mut input = ApplicationInput { options: seen.options(), desired: seen.desired };
     let (desired, sources) = (&mut input.desired, seen.application.spec.settings_sources());
     desired.settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, &desired.settings)).await?;
-    let mut settings = setup.inherited;
-    barbless_template::merge(&mut settings, desired.settings.as_object().cloned().unwrap_or_default());
-    (desired.settings, desired.rollback_to) = (settings.into(), None);
+    desired.rollback_to = None;
     let planned = PlanRequest {
         id: seen.id,
         package: manifest.name.clone(),

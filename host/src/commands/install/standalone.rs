@@ -75,7 +75,6 @@ pub(super) async fn apply(
         purpose: args.grants.is_none().then_some(Purpose::Preview),
         platform: platform(session).await?,
         is_standalone: true,
-        inherited: serde_json::Map::new(),
         cluster: terminal::cluster_name(session, "without an operator"),
     };
     let preview =
