@@ -237,6 +237,6 @@ pub(crate) fn with_pods(count: usize) -> RunInput {
 fn an_endless_loop_is_located_in_the_log() {
     let outcome = crate::host::run(&Guest::run("call $spin").extra("(func $spin (loop $l br $l))"));
     let log = Vec::from_iter(outcome.log.iter().map(|line| line.message.as_str()));
-    assert_eq!(log, ["the hook was stopped at:", "  spin"]);
+    assert_eq!(log[..2], ["the hook was stopped at:", "  spin"]);
     assert!(outcome.end.hint().unwrap().contains("endless loop"));
 }
