@@ -180,11 +180,10 @@ fn is_values_file(package: &Path, document: &Value) -> bool {
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
     let source = bundle::platform::read_package(package)?;
     if source.manifest_file().is_none() && !source.is_chart() {
-        let hint =
-            match ["package", "module", "Chart"].into_iter().find(|it| source.get(&format!("{it}.yml")).is_some()) {
-                Some(stem) => format!("rename {stem}.yml to {stem}.yaml"),
-                None => "pass the folder of a package or of a Helm chart, or a chart archive (.tgz)".to_owned(),
-            };
+        let hint = match ["package.yml", "module.yml", "Chart.yml"].into_iter().find(|it| source.get(it).is_some()) {
+            Some(file) => format!("rename {file} to {}", file.replace(".yml", ".yaml")),
+            None => "pass the folder of a package or of a Helm chart, or a chart archive (.tgz)".to_owned(),
+        };
         return Err(Report::new(Code::ManifestMissing.as_str(), "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
             .hint(hint));

@@ -44,7 +44,7 @@ fn a_file_with_the_extension_yml_is_reported() {
     let settings = ("openapi/settings.yml", "type: object");
     assert_says(&[MANIFEST, settings], "lint @ --strict", 1, &["only openapi/settings.yaml is read"]);
     assert_says(&[MANIFEST, ("dev.yml", "settings: {}")], "lint @", 1, &["dev.yml", "rename it to dev.yaml"]);
-    assert_says(&[("package.yml", MANIFEST.1)], "lint @", 1, &["rename package.yml to package.yaml"]);
+    assert_says(&[("package.yml", MANIFEST.1)], "lint @", 5, &["rename package.yml to package.yaml"]);
     let chart = ("Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}");
     assert_says(&[chart, ("dev.yml", "replicas: 1")], "render @", 0, &[]);
 }
