@@ -15,7 +15,7 @@ fn a_new_package_works(language: &str) {
     succeeds("build", &package, &[]);
     succeeds("test", &package, &[]);
     succeeds("lint", &package, &["--strict"]);
-    assert!(super::run("plan", &package, &[]).1.contains("Hello, world!"));
+    assert!(super::run("plan", &package, &["--timeout", "900"]).1.contains("Hello, world!"));
     succeeds("dev", &package, &["--once"]);
 }
 

@@ -72,5 +72,6 @@ pub(super) fn check(package: &Path) {
 
     let package = without_sources(package);
     write(&package.path().join("dev.yaml"), "settings: {action: rejected}");
-    fails("plan", package.path(), &[], &["SettingsRejected", "no such action"]);
+    // `plan` may be the first command that compiles the component with Cranelift.
+    fails("plan", package.path(), &["--timeout", "900"], &["SettingsRejected", "no such action"]);
 }
