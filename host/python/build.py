@@ -1,8 +1,9 @@
-"""Compiles the Python hooks of a package to a component. `barbless build` runs it.
+"""Prepares the Python hooks of a package. `barbless build` runs it.
 
-Usage: build.py PACKAGE WORK TOOLS HOOK...
+Usage: build.py PACKAGE WORK TOOLS SCRIPT... [--force]
 
-WORK holds wit/ and receives component.wasm. TOOLS is a cache folder. The report is written to standard output.
+WORK holds wit/, and receives interpreter.wasm and script. TOOLS is a cache folder. The report is written to standard
+output. This file and the modules beside it run on the author's Python, which can be as old as 3.9.
 """
 
 import json
@@ -10,88 +11,79 @@ import os
 import shutil
 import subprocess
 import sys
-import tempfile
+import zlib
 from pathlib import Path
 
-COMPONENTIZE = "componentize-py==0.25.1"
-# Used if the package's requirements do not name the library.
-LIBRARY = "deckhouse==0.4.12"
+import imports
+import interpreter
+
 REQUIREMENTS = ["hooks/requirements.txt", "hooks/python/requirements.txt", "lib/python/requirements.txt"]
+SETTINGS_CHECK = "hooks/check_settings.py"
 SKIPPED_FOLDERS = {"__pycache__", "node_modules", "target", "venv"}
-UNSUPPORTED = "unsupported: "
 
 
-def install(target: Path, arguments: list[str]) -> None:
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
-    environment = {**os.environ, "PIP_ROOT_USER_ACTION": "ignore"}
-    subprocess.run([*pip, "--target", str(target), *arguments], check=True, stdout=sys.stderr, env=environment)
-
-
-def componentizer(tools: Path) -> Path:
-    folder = tools / COMPONENTIZE.replace("==", "-")
-    if not folder.is_dir():
-        tools.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=tools) as scratch:
-            install(Path(scratch, "new"), [COMPONENTIZE])
-            try:
-                Path(scratch, "new").rename(folder)
-            except OSError:
-                # Another build may have installed it meanwhile.
-                if not folder.is_dir():
-                    raise
-    return folder
-
-
-def copy_sources(package: Path, target: Path) -> list[Path]:
-    """Copies hooks/ without links and without the sources of other languages. Returns the folders that were read."""
-    folders = []
+def read_sources(package: Path) -> tuple[list[str], dict[str, bytes]]:
+    """The folders and files of hooks/, without links and without the sources of other languages."""
+    folders, sources = [], {}
     for name, children, files in os.walk(package / "hooks"):
         folder = Path(name)
         if folder != package / "hooks" and {"Cargo.toml", "go.mod", "package.json"} & set(files):
             children.clear()
             continue
-        children[:] = [child for child in children if not child.startswith(".") and child not in SKIPPED_FOLDERS]
-        folders.append(folder)
-        copy = target / folder.relative_to(package)
-        copy.mkdir(parents=True)
-        for file in files:
+        children[:] = sorted(it for it in children if not it.startswith(".") and it not in SKIPPED_FOLDERS)
+        folders.append(folder.relative_to(package).as_posix())
+        for file in sorted(files):
             if not (file.startswith(".") or ".wasm" in file or (folder / file).is_symlink()):
-                shutil.copyfile(folder / file, copy / file)
-    return folders
+                sources[f"{folders[-1]}/{file}"] = (folder / file).read_bytes()
+    return folders, sources
 
 
-def build(package: Path, work: Path, tools: Path, hooks: list[str]) -> dict[str, object]:
-    requirements = [package / name for name in REQUIREMENTS]
-    listed = [argument for file in requirements if file.is_file() for argument in ("-r", str(file))]
-    site = work / "root" / "site-packages"
-    if listed:
-        install(site, listed)
-    if not (site / "deckhouse").is_dir():
-        install(site, [LIBRARY])
-    # Libraries such as PyYAML fall back to Python code without their extension.
-    for extension in site.rglob("*.so"):
-        extension.unlink()
-    folders = copy_sources(package, work / "root")
-    (work / "root" / "barbless_hooks.py").write_text(f"HOOKS = {hooks!r}\n")
-    for name in ("runner.py", "memory_files.py", "import_check.py"):
-        shutil.copyfile(Path(__file__).with_name(name), work / "root" / name.replace("runner", "barbless_runner"))
-    command = [sys.executable, "-c", "import componentize_py; componentize_py.script()", "--quiet"]
-    command += ["-d", str(work / "wit"), "-w", "process-component", "componentize", "barbless_runner"]
-    command += ["-p", str(work / "root"), "-o", str(work / "component.wasm")]
-    # Without a virtual environment, the tool would add this machine's packages.
-    (work / "empty" / "lib" / "python" / "site-packages").mkdir(parents=True)
-    environment = {**os.environ, "PYTHONPATH": str(componentizer(tools)), "VIRTUAL_ENV": str(work / "empty")}
-    done = subprocess.run(command, env=environment, cwd=work, stdout=sys.stderr, stderr=subprocess.PIPE, text=True)
-    problems = [line.split(UNSUPPORTED, 1)[1] for line in done.stderr.splitlines() if UNSUPPORTED in line]
+def script(hooks: list[str], settings_check: list[str], folders: list[str], sources: dict[str, bytes]) -> bytes:
+    """The `barbless:script` section: one line of JSON, and then the compressed files in its order."""
+    packed = {name: zlib.compress(content) for name, content in sources.items()}
+    sizes = {name: len(content) for name, content in packed.items()}
+    index = {"hooks": hooks, "settingsCheck": settings_check, "folders": folders, "files": sizes}
+    return b"".join([json.dumps(index).encode(), b"\n", *packed.values()])
+
+
+def copy_sdk(package: Path) -> None:
+    """Writes the `barbless` package where pytest and editors can find it."""
+    source, target = Path(__file__).with_name("sdk") / "barbless", package / "hooks" / ".barbless"
+    wanted = {f"barbless/{file.name}": file.read_bytes() for file in source.iterdir() if file.is_file()}
+    for name, content in {**wanted, ".gitignore": b"*\n"}.items():
+        file = target / name
+        # A link in a package from elsewhere must not redirect the write.
+        if file.resolve() == file and not (file.is_file() and file.read_bytes() == content):
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
+
+
+def build(package: Path, work: Path, tools: Path, scripts: list[str], force: bool) -> dict[str, object]:
+    folders, sources = read_sources(package)
+    settings_check = [it for it in scripts if it == SETTINGS_CHECK and b"SettingsRejected" in sources.get(it, b"")]
+    hooks = [it for it in scripts if it not in settings_check]
+    found = imports.find(scripts, sources)
+    requirements = [name for name in REQUIREMENTS if (package / name).is_file()]
+    modules = {it.module for it in found}
+    cache = interpreter.Cache(tools)
+    libraries = cache.libraries([package / name for name in requirements], "zoneinfo" in modules, force)
+    built = cache.interpreter(libraries, modules, work / "wit")
+    problems = imports.problems(
+        found, json.loads((built / "modules.json").read_text()), (requirements + REQUIREMENTS)[0]
+    )
     if problems:
         return {"error": "\n".join(problems)}
-    if done.returncode != 0:
-        sys.exit(done.stderr)
-    return {"folders": [str(folder) for folder in folders], "files": [str(file) for file in requirements]}
+    shutil.copyfile(built / "interpreter.wasm", work / "interpreter.wasm")
+    (work / "script").write_bytes(script(hooks, settings_check, folders, sources))
+    if any(name.endswith(".py") and b"barbless" in content for name, content in sources.items()):
+        copy_sdk(package)
+    return {"folders": [str(package / it) for it in folders], "files": [str(package / it) for it in REQUIREMENTS]}
 
 
 if __name__ == "__main__":
+    root, scratch, cache_folder = (Path(it).resolve() for it in sys.argv[1:4])
+    names = [it for it in sys.argv[4:] if it != "--force"]
     try:
-        print(json.dumps(build(Path(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3]), sys.argv[4:])))
-    except subprocess.CalledProcessError:
-        sys.exit("pip failed; Python 3.9 or later with pip is required")
+        print(json.dumps(build(root, scratch, cache_folder, names, "--force" in sys.argv)))
+    except subprocess.CalledProcessError as failure:
+        sys.exit(f"{failure.stderr}pip failed: check the requirements, and that Python 3.9 or later has pip")

@@ -15,6 +15,7 @@ mod go;
 mod go_bindings;
 mod javascript;
 mod native;
+mod python;
 mod requests;
 
 /// The files below a folder, relative to it.
@@ -97,7 +98,7 @@ fn fails(command: &str, folder: &Path, flags: &[&str], parts: &[&str]) -> String
 /// Builds the conformance package of a language in the workspace `name`.
 fn conformance_package(language: &str, name: &str) -> PathBuf {
     let (folder, suite) = (workspace(name), root().join("tests/languages"));
-    for part in ["common", language].into_iter().chain((language != "python").then_some("requests")) {
+    for part in ["common", language, "requests"] {
         copy(&suite.join(part), &folder);
     }
     if credentials::LANGUAGES.contains(&language) {
@@ -186,16 +187,6 @@ fn rust_conforms() {
     assert!(
         printed.contains("extraInterfaces: [cluster, http]") && printed.contains(r#"httpHosts: ["api.example.com"]"#)
     );
-}
-
-#[test]
-fn python_conforms() {
-    if has_tools("python") {
-        let module = without_sources(&conforms("python", "hooks/conformance.py"));
-        fs::remove_dir_all(module.path().join("tests")).unwrap();
-        copy(&root().join("tests/languages/python-webhook"), module.path());
-        succeeds("test", module.path(), &[]);
-    }
 }
 
 #[test]

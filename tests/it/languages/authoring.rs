@@ -79,28 +79,6 @@ fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
 }
 
 #[test]
-fn python_that_cannot_work_fails_with_its_line() {
-    if !has_tools("python") {
-        return;
-    }
-    let folder = tempfile::tempdir().unwrap();
-    write(&folder.path().join("hooks/a.py"), "#!/usr/bin/env python3\nfrom lib import tls\nimport subprocess\n");
-    write(
-        &folder.path().join("hooks/lib/tls.py"),
-        "try:\n    import optional\nexcept ImportError:\n    pass\nimport OpenSSL\n",
-    );
-    assert!(succeeds("build", folder.path(), &[]).contains("nothing to build"));
-    write(&folder.path().join("hooks/lib/base.py"), "from deckhouse import hook");
-    let parts = ["hooks/a.py:3: import subprocess", "hooks/lib/tls.py:5: import OpenSSL", "requirements.txt"];
-    assert!(!fails("build", folder.path(), &[], &parts).contains("optional"));
-
-    let foreign = crate::world::component("tests/guests/allocating.wasm");
-    write(&folder.path().join("hooks/python.wasm"), &foreign);
-    succeeds("build", folder.path(), &[]);
-    assert_eq!(fs::read(folder.path().join("hooks/python.wasm")).unwrap(), foreign);
-}
-
-#[test]
 fn a_custom_command_runs_when_its_folder_changes() {
     let folder = tempfile::tempdir().unwrap();
     let (sources, component) = (folder.path().join("hooks/own"), root().join("tests/guests/allocating.wasm"));

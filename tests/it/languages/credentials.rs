@@ -10,6 +10,7 @@ use super::{fails, results, without_sources, write};
 pub(super) const LANGUAGES: &[&str] = &[
     // One on each line.
     "go",
+    "python",
     "rust",
     "typescript",
 ];

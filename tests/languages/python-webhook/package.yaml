@@ -2,4 +2,4 @@ type: Module
 name: conformance
 version: 0.1.0
 permissions:
-  - {apiGroups: [apps], kinds: [Deployment], verbs: [validate], namespaces: ["*"]}
+  - {apiGroups: [apps], kinds: [Deployment], verbs: [validate, mutate], namespaces: ["*"]}

@@ -72,6 +72,8 @@ struct Review {
     allowed: bool,
     message: String,
     warnings: Vec<String>,
+    /// The object after the `patch` of a mutating webhook, which the component applies.
+    patched_object: Option<Value>,
     converted_objects: Option<Vec<Value>>,
     failed_message: Option<String>,
 }
@@ -210,7 +212,8 @@ impl Review {
             (Some(message), _) => return bad(format!("the conversion failed: {message}")),
             (None, Some(objects)) => review::Answer::Converted(objects.iter().map(Value::to_string).collect()),
             (None, None) if self.allowed => {
-                review::Answer::Allow(review::Allowed { warnings: self.warnings, object: None })
+                let object = self.patched_object.as_ref().map(Value::to_string);
+                review::Answer::Allow(review::Allowed { warnings: self.warnings, object })
             }
             (None, None) => review::Answer::Deny(self.message),
         };

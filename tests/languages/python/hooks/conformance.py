@@ -1,8 +1,12 @@
+import base64
+import json
 import os
 import random
 import secrets
 import time
+import urllib.request
 
+from barbless import Forbidden, certificates, cluster, password_hashes
 from deckhouse import hook
 from lib.objects import config_map
 
@@ -43,6 +47,9 @@ def main(ctx):
                 ctx.output.validations.deny("too many replicas")
             else:
                 ctx.output.validations.allow("prefer 3 replicas")
+        case "mutate":
+            patch = json.dumps([{"op": "replace", "path": "/spec/replicas", "value": 3}])
+            ctx.output.validations.collect({"allowed": True, "patch": base64.b64encode(patch.encode()).decode()})
         case "error":
             patches.create(config_map("a"))
             raise RuntimeError("the database is not ready")
@@ -56,6 +63,28 @@ def main(ctx):
             internal["now"] = int(time.time()) + datetime.strptime(year, "%Y").year - 1970
         case "random":
             internal["random"] = [str(random.random()), secrets.token_hex(), str(DRAWN_AT_START)]
+        case "cluster":
+            listed = cluster.list("v1", "Secret", label_selector="role=input")
+            internal["listed"] = [it["metadata"]["name"] for it in listed]
+            internal["found"] = cluster.get("v1", "Secret", "b") is not None
+            internal["missing"] = cluster.get("v1", "Secret", "c") is None
+            try:
+                cluster.get("v1", "Secret", "c", namespace="other")
+            except Forbidden:
+                internal["foreignIsForbidden"] = True
+        case "http":
+            with urllib.request.urlopen(urllib.request.Request(settings["url"], method=settings["method"])) as response:
+                internal.update(status=response.status, body=response.read().decode())
+        case "certificates":
+            spec = certificates.Spec("web", dns_names=[internal["dnsName"]], ip_addresses=["10.0.0.1"])
+            tls = internal["tls"] = certificates.ensure(internal.get("tls"), spec)
+            internal["client"] = certificates.ensure_leaf(
+                tls["ca"], internal.get("client"), certificates.Spec("client")
+            )
+        case "password":
+            hashed = internal.get("hash")
+            internal["matched"] = bool(hashed) and password_hashes.verify(internal["password"], hashed)
+            internal["hash"] = password_hashes.ensure(hashed, internal["password"])
 
 
 if __name__ == "__main__":

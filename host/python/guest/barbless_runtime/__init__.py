@@ -1,0 +1,1 @@
+"""Runs the scripts of a package inside the component."""

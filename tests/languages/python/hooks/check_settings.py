@@ -1,0 +1,6 @@
+from barbless import SettingsRejected
+
+
+def check(settings):
+    if settings["action"] == "rejected":
+        raise SettingsRejected("no such action")
