@@ -4,6 +4,7 @@ An interpreter is CPython with a set of libraries, initialised at build time. It
 """
 
 import contextlib
+import fcntl
 import hashlib
 import json
 import os
@@ -22,7 +23,6 @@ COMPONENTIZE = "componentize-py==0.25.1"
 # Installed unless the requirements have installed the folder.
 DEFAULTS = {"deckhouse": "deckhouse==0.4.12", "yaml": "PyYAML==6.0.5"}
 UNUSED_SECONDS = 30 * 24 * 3600
-REPORT = "barbless-modules: "
 WORLD = """
 package barbless:python;
 world python {
@@ -54,17 +54,15 @@ def digest_of_folder(folder: Path) -> str:
 
 def created(folder: Path, fill: Callable[[Path], None]) -> Path:
     """Creates a folder in one step, unless it exists, and marks it as used."""
-    if not folder.is_dir():
-        folder.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
-            Path(scratch, "new").mkdir()
-            fill(Path(scratch, "new"))
-            try:
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{folder}.lock", "w") as lock:
+        # Concurrent builds wait for the first one, so that all of them get the same bytes.
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.is_dir():
+            with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
+                Path(scratch, "new").mkdir()
+                fill(Path(scratch, "new"))
                 Path(scratch, "new").rename(folder)
-            except OSError:
-                # Another build may have created it concurrently.
-                if not folder.is_dir():
-                    raise
     os.utime(folder)
     return folder
 
@@ -156,14 +154,12 @@ class Cache:
             # Without a virtual environment, the tool would add this machine's packages.
             (work / "empty" / "lib" / "python" / "site-packages").mkdir(parents=True)
             environment = {**os.environ, "PYTHONPATH": str(tool), "VIRTUAL_ENV": str(work / "empty")}
-            done = subprocess.run(command, env=environment, cwd=work, capture_output=True, text=True)
-        if done.returncode != 0:
-            sys.exit(done.stdout + done.stderr)
-        # The tool shows what the interpreter prints only on failure, so the report is read from its memory.
-        report = re.search(REPORT.encode() + rb"([0-9a-f]+);", (folder / "interpreter.wasm").read_bytes())
-        if report is None:
-            sys.exit("the interpreter has no list of its modules")
-        (folder / "modules.json").write_bytes(bytes.fromhex(report[1].decode()))
+            # barbless_runtime/libraries.py explains the two passes. The first ends with an error by design.
+            for result in (root / "bytecode", folder / "interpreter.wasm"):
+                done = subprocess.run(command, env=environment, cwd=work, capture_output=True, text=True)
+                if not result.is_file() or (done.returncode != 0 and result.suffix == ".wasm"):
+                    sys.exit(done.stdout + done.stderr)
+            shutil.copyfile(root / "modules.json", folder / "modules.json")
 
     def prune(self) -> None:
         for entry in self.folder.iterdir():

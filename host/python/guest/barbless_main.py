@@ -11,4 +11,4 @@ from barbless_runtime.exports import CheckSettings, ProcessHooks  # noqa: E402
 
 __all__ = ["CheckSettings", "ProcessHooks"]
 
-libraries.preload()
+libraries.preload(os.path.dirname(__file__))

@@ -31,7 +31,7 @@ _descriptors: dict[int, "_OpenFile"] = {}
 # Lower numbers are those of WASI.
 _FIRST_DESCRIPTOR = 100
 _STREAMS = {"/dev/stdout": 1, "/dev/stderr": 2}
-_real_open = io.open
+real_open = io.open
 
 
 def _error(number: int, path: Any) -> OSError:
@@ -188,7 +188,7 @@ def _open(
     if not isinstance(file, int):
         file = _STREAMS.get(absolute(file)) or (opener or _open_descriptor)(os.fspath(file), flags)
     if file not in _descriptors:
-        return _real_open(file, mode, buffering if "b" in mode else 1, encoding, errors, newline, closefd=False)
+        return real_open(file, mode, buffering if "b" in mode else 1, encoding, errors, newline, closefd=False)
     raw = _descriptors[file]
     raw.mode = mode  # type: ignore[attr-defined]
     if buffering == 0:

@@ -12,6 +12,7 @@ from . import files
 
 # Compressed, by the path of the source.
 bytecode: dict[str, bytes] = {}
+keeps_bytecode = False
 # Adapts a module to the sandbox after its import.
 adapters: dict[str, Callable[[Any], None]] = {}
 
@@ -20,8 +21,14 @@ def compile_file(path: str) -> CodeType:
     return compile(files.read(path), path, "exec", dont_inherit=True)
 
 
-def precompile(path: str) -> None:
-    bytecode[path] = zlib.compress(marshal.dumps(compile_file(path)))
+def code_of(path: str) -> CodeType:
+    if path in bytecode:
+        stored: CodeType = marshal.loads(zlib.decompress(bytecode[path]))
+        return stored
+    code = compile_file(path)
+    if keeps_bytecode:
+        bytecode[path] = zlib.compress(marshal.dumps(code))
+    return code
 
 
 class Loader(SourceFileLoader):
@@ -29,9 +36,7 @@ class Loader(SourceFileLoader):
         return files.read(path)
 
     def get_code(self, fullname: str | None) -> CodeType:
-        stored = bytecode.get(self.path)
-        code: CodeType = marshal.loads(zlib.decompress(stored)) if stored else compile_file(self.path)
-        return code
+        return code_of(self.path)
 
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)

@@ -1,8 +1,14 @@
-"""Moves the standard library and the installed libraries into memory, while the interpreter is built."""
+"""Moves the standard library and the installed libraries into memory, while the interpreter is built.
 
+The build has two passes. The first only writes the bytecode of the libraries to a file. Compiling takes tens of
+megabytes, which WebAssembly never gives back, so they would otherwise count against the memory limit of each run.
+"""
+
+import contextlib
 import gc
 import importlib
 import json
+import marshal
 import os
 import sys
 import warnings
@@ -15,18 +21,22 @@ from . import files, importer, stdlib
 SITE, RUNTIME = "/site-packages", "/barbless"
 STANDARD = os.path.dirname(json.__path__[0])
 UNUSED_FOLDERS = {"__pycache__", "ensurepip", "idlelib", "pydoc_data", "test", "tkinter", "turtledemo", "venv"}
-# Imported in every interpreter. The rest of the standard library is imported from bytecode by the run that needs it.
+# Imported in every interpreter.
 COMMON = """
     _strptime base64 datetime deckhouse.hook encodings.ascii encodings.idna encodings.latin_1 glob hashlib hmac
     ipaddress logging pathlib pprint secrets shutil string tempfile urllib.request uuid yaml
     barbless.certificates barbless.cluster barbless.password_hashes
 """.split()
+# Imported from bytecode by the run that needs them. The rest of the standard library is imported from source.
+PRECOMPILED = """
+    argparse asyncio concurrent.futures configparser csv decimal difflib fractions gzip http.cookiejar
+    importlib.metadata importlib.resources queue shlex statistics tarfile tomllib unittest xml.etree.ElementTree
+    zipfile zoneinfo
+""".split()
 # Parts of the standard library whose extension module may be missing.
-WRAPPERS = ["bz2", "ctypes", "curses", "lzma", "sqlite3"]
+WRAPPERS = ["bz2", "ctypes", "curses", "lzma"]
 
 _plan: dict[str, list[str]] = {}
-# The build finds this in the memory of the interpreter.
-report = b""
 
 
 def _add_folder(source: str, target: str, only_modules: bool = False) -> None:
@@ -42,6 +52,10 @@ def _add_folder(source: str, target: str, only_modules: bool = False) -> None:
 def install(root: str) -> None:
     with open(f"{root}/plan.json") as file:
         _plan.update(json.load(file))
+    importer.keeps_bytecode = not os.path.exists(f"{root}/bytecode")
+    if not importer.keeps_bytecode:
+        with open(f"{root}/bytecode", "rb") as compiled:
+            importer.bytecode = marshal.load(compiled)
     _add_folder(STANDARD, STANDARD, only_modules=True)
     _add_folder(f"{root}/site-packages", SITE)
     _add_folder(f"{root}/barbless", f"{RUNTIME}/barbless")
@@ -87,26 +101,35 @@ def _modules(path: str) -> Iterator[str]:
         yield path
 
 
-def preload() -> None:
-    global report
-    libraries = _plan["preloaded"]
+def _write_bytecode(root: str) -> None:
+    libraries = {"deckhouse", *(it.partition(".")[0] for it in _plan["preloaded"])}
+    for name in PRECOMPILED:
+        _failure(name)
+    for library in libraries:
+        for path in set(_modules(f"{SITE}/{library}")) - set(importer.bytecode):
+            # Libraries ship templates and tests too. An import of such a file reports the error.
+            with contextlib.suppress(SyntaxError, ValueError):
+                importer.code_of(path)
+    with files.real_open(f"{root}/bytecode", "wb") as file:
+        marshal.dump(importer.bytecode, file)
+
+
+def preload(root: str) -> None:
     with warnings.catch_warnings(action="ignore"):
-        failed = {name: why for name in COMMON + WRAPPERS + libraries if (why := _failure(name))}
-        imported = {getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())}
-        for folder in [STANDARD, *(f"{SITE}/{it}" for it in {"deckhouse", *(it.split(".")[0] for it in libraries)})]:
-            for path in set(_modules(folder)) - imported:
-                try:
-                    importer.precompile(path)
-                except (SyntaxError, ValueError):
-                    # Libraries ship templates and tests too. An import of the file reports the error.
-                    continue
+        failed = {name: why for name in COMMON + WRAPPERS + _plan["preloaded"] if (why := _failure(name))}
+        if importer.keeps_bytecode:
+            _write_bytecode(root)
+            raise SystemExit("the first pass needs no component")
+    for module in sys.modules.values():
+        importer.bytecode.pop(getattr(module, "__dict__", {}).get("__file__", ""), None)
     available = [name.removesuffix(".py") for folder in sys.path for name in os.listdir(folder)]
     modules: dict[str, Any] = {
         "available": sorted({*available, *sys.builtin_module_names, *(it for it in sys.modules if "." not in it)}),
         "standard": sorted(sys.stdlib_module_names),
         "failed": failed,
     }
-    report = b"barbless-modules: %b;" % json.dumps(modules).encode().hex().encode()
+    with files.real_open(f"{root}/modules.json", "w") as file:
+        json.dump(modules, file)
     # A collection in a run would otherwise write to every page of these objects, and so copy it.
     gc.collect()
     gc.freeze()
