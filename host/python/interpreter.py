@@ -93,7 +93,7 @@ def install_libraries(folder: Path, requirements: list[Path], time_zones: bool) 
             # They depend on how the library was requested.
             file.unlink()
     shutil.rmtree(site / "bin", ignore_errors=True)
-    kubernetes_client.shrink(site)
+    kubernetes_client.adapt(site)
     (folder / "native.json").write_text(json.dumps(native))
 
 

@@ -1,4 +1,4 @@
-"""Makes an installed Kubernetes client small enough for the default memory limit of a hook."""
+"""Adapts an installed Kubernetes client to the sandbox, and to the default memory limit of a hook."""
 
 import re
 import shutil
@@ -27,7 +27,7 @@ def __dir__():
 """
 
 
-def shrink(site: Path) -> None:
+def adapt(site: Path) -> None:
     """Imports each of the 800 generated classes on first use, and removes their docstrings, which are most of them."""
     # The asynchronous client needs sockets.
     shutil.rmtree(site / "kubernetes" / "aio", ignore_errors=True)
@@ -38,3 +38,7 @@ def shrink(site: Path) -> None:
             file.write_text(f"{CLASS_IMPORT.sub('', text)}\n_CLASSES = {classes!r}\n{LAZY_IMPORTS}", "utf-8")
         elif file.parent.name in ("api", "models") and "pydantic" not in text:
             file.write_text(DOCSTRING.sub("", text), "utf-8")
+    # Older versions always import google-auth, which has native code and is used only for the kubeconfigs of GKE.
+    loader = site / "kubernetes" / "config" / "kube_config.py"
+    if loader.is_file():
+        loader.write_text(re.sub(r"(?m)^import google\.auth.*$", "", loader.read_text("utf-8")), "utf-8")

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use super::{conforms, copy, fails, has_tools, results, root, succeeds, text, without_sources, workspace, write};
+use super::{conforms, copy, fails, has_tools, results, root, succeeds, text, without_sources, write};
 
 fn interpreter(package: &Path) -> Vec<u8> {
     barbless_sandbox::script::split(&fs::read(package.join("hooks/python.wasm")).unwrap()).unwrap().0.to_vec()
@@ -63,7 +63,8 @@ fn python_clients_work_in_the_sandbox_and_in_pytest() {
     if !has_tools("python") {
         return;
     }
-    let package = workspace("python-clients");
+    let folder = tempfile::tempdir().unwrap();
+    let package = folder.path().join("clients");
     for part in ["common", "python-clients"] {
         copy(&root().join("tests/languages").join(part), &package);
     }
