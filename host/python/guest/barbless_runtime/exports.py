@@ -39,8 +39,11 @@ def _prepare(request: Any) -> None:
         "VALUES_PATH": request.values.encode(),
         "CONFIG_VALUES_PATH": request.config_values.encode(),
     }
-    os.environ.update(request.environment)
+    os.environ.update(request.environment, ADMISSION_RESPONSE_PATH="/run/VALIDATING_RESPONSE_PATH")
+    # What a Pod has to find the API server, which answers inside the component.
+    os.environ.update(KUBERNETES_SERVICE_HOST=_network.API_SERVER, KUBERNETES_SERVICE_PORT="443")
     for name in [*inputs, *OUTPUTS]:
+        os.environ[name] = f"/run/{name}"
         files.put(f"/run/{name}", files.File(inputs.get(name, b"")))
     if "APPLICATION_NAMESPACE" in os.environ:
         files.put(f"{SERVICE_ACCOUNT}/namespace", files.File(os.environ["APPLICATION_NAMESPACE"].encode()))
@@ -138,11 +141,5 @@ _host.use(SandboxHost())
 importer.adapters.update(dict.fromkeys(_network.ADAPTERS, _adapt))
 for _name in _network.ADAPTERS.keys() & sys.modules.keys():
     _adapt(sys.modules[_name])
-os.environ.update(
-    {name: f"/run/{name}" for name in ["BINDING_CONTEXT_PATH", "VALUES_PATH", "CONFIG_VALUES_PATH", *OUTPUTS]}
-)
-os.environ["ADMISSION_RESPONSE_PATH"] = os.environ["VALIDATING_RESPONSE_PATH"]
-# What a Pod has to find the API server, which answers inside the component.
-os.environ.update(KUBERNETES_SERVICE_HOST=_network.API_SERVER, KUBERNETES_SERVICE_PORT="443", HOME="/tmp")
 for _name in ("token", "ca.crt"):
     files.put(f"{SERVICE_ACCOUNT}/{_name}", files.File(b"unused"))

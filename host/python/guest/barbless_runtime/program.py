@@ -28,6 +28,7 @@ class Program:
         for name, size in index["files"].items():
             files.put(f"/{name}", files.File(content[start : start + size], is_compressed=True))
             start += size
+        os.environ["HOME"] = "/tmp"
         # Its state dates from the build.
         random.seed()
 
