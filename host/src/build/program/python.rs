@@ -15,7 +15,8 @@ const SIGNS_OF_HOOKS: [&str; 5] =
     ["from deckhouse", "import deckhouse", "from barbless", "import barbless", "BINDING_CONTEXT_PATH"];
 const SETTINGS_CHECK: &str = "check_settings.py";
 
-/// The hooks and the settings check among the Python files, relative to the package. As in addon-operator, `lib` folders hold none.
+/// The hooks and the settings check among the Python files, relative to the package. As in addon-operator, `lib`
+/// folders hold none.
 pub(super) fn scripts(package: &Path) -> Vec<String> {
     let hooks = package.join("hooks");
     let (mut scripts, mut speaks_protocol) = (Vec::new(), false);
