@@ -78,7 +78,6 @@ pub(super) async fn apply(
             terminal::show(request, release, preview)?;
             to_approve(session, request, ApprovalRequest { permissions: &preview.permissions, ..unapproved }).await?
         }
-        None if request.is_bare => None,
         None => {
             let permissions = &request.manifest.permissions;
             terminal::show_permissions(release, permissions)?;
