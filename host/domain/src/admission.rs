@@ -13,7 +13,9 @@ use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
 use crate::reason::Code;
-use crate::request::{FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
+use crate::request::{
+    AWAIT_PACKAGE, FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM,
+};
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
 use crate::values::{SETTINGS, effective_settings, merge};
 
@@ -102,8 +104,7 @@ impl Review {
             let warnings = (new["spec"] != old["spec"]).then(|| warning.to_owned()).into_iter().collect();
             return Some(Decision { warnings, ..Decision::default() });
         }
-        let same_settings = settings_of(new) == settings_of(old) && sources_of(new) == sources_of(old);
-        (VersionId::of(new) == VersionId::of(old) && same_settings).then(Decision::default)
+        (VersionId::of(new) == VersionId::of(old) && self.keeps_settings_of(old)).then(Decision::default)
     }
 
     /// The field with which the request starts an adoption or changes what it will do, if any. Such a request needs access to
@@ -156,6 +157,9 @@ impl Review {
                 }
                 Err(failure) => decision.refuse("spec.packageName", failure),
             },
+            Err(failure) if self.awaits_package(failure) => {
+                decision.warnings.push(format!("the Application will wait for its package: {}", failure.message));
+            }
             Err(failure) => {
                 let field = match Code::parse(&failure.reason) {
                     Some(Code::RepositoryNotFound) => "spec.packageRepositoryName",
@@ -167,6 +171,22 @@ impl Review {
             }
         }
         decision
+    }
+
+    /// A tool that dry-runs all its objects before it applies one would never create the PackageRepository. Changed settings
+    /// need the package, because only the webhook compares immutable fields across versions.
+    fn awaits_package(&self, failure: &Failure) -> bool {
+        let is_unlisted = matches!(
+            Code::parse(&failure.reason),
+            Some(Code::RepositoryNotFound | Code::PackageNotFound | Code::VersionNotFound | Code::VersionIsDraft)
+        );
+        is_unlisted
+            && self.new["metadata"]["annotations"][AWAIT_PACKAGE] == "true"
+            && self.old.as_ref().is_none_or(|old| self.keeps_settings_of(old))
+    }
+
+    fn keeps_settings_of(&self, old: &Value) -> bool {
+        settings_of(&self.new) == settings_of(old) && sources_of(&self.new) == sources_of(old)
     }
 
     fn check_settings(&self, package: &Package, decision: &mut Decision) {

@@ -29,6 +29,9 @@ pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow
 /// Internal. The namespace that has the records of the Helm release to take over, if it is not the application's.
 #[doc(hidden)]
 pub const TAKE_OVER_FROM: &str = "packages.deckhouse.io/take-over-from";
+/// Internal. `true`: the webhook admits a version that the catalog does not have yet.
+#[doc(hidden)]
+pub const AWAIT_PACKAGE: &str = "packages.deckhouse.io/await-package";
 /// `true`: generated values that no release record has are read back from the existing Secrets.
 pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";
 /// `NAME[/KEY][@TAG]`, separated by commas: the generated values of these Secrets are replaced, once for each item.

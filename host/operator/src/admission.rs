@@ -213,7 +213,8 @@ impl Webhook {
             };
             let (mut decision, redactor, held) = bounded(&self.threads, decide).await?;
             decision.violations.extend(access.violations);
-            Ok((Decision { warnings, ..decision }, found, redactor, held))
+            decision.warnings.extend(warnings);
+            Ok((decision, found, redactor, held))
         };
         let (mut decision, found, redactor, _held) = by(deadline, "checking the Application", gather.boxed()).await?;
         if let (Some(settings), Ok(version), Ok((package, no_bundle))) = (decision.settings.take(), version, found) {

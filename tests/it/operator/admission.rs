@@ -195,3 +195,21 @@ async fn an_adoption_needs_access_to_the_records_or_a_grant() {
     user_gets(&stage, "tenant", "", &application("new", "stuck"), REFUSED).await;
     unguard(&stage).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_application_from_git_may_come_before_its_repository() {
+    let stage = Stage::new().await;
+    let operator = guard(&stage).await;
+    let object = json!({
+        "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
+        "metadata": {"name": "a", "annotations": {"packages.deckhouse.io/await-package": "true"}},
+        "spec": {"packageRepositoryName": "later", "packageName": "web", "packageVersion": "1.0.0"},
+    });
+    answers(&stage, "POST", "a", object["spec"].clone(), &["Err(", "RepositoryNotFound"]).await;
+    send(&stage, "POST", &applications(&stage, ""), &object).await.unwrap();
+    answers(&stage, "PATCH", "a", json!({"packageVersion": "2.0.0"}), &["Ok("]).await;
+    answers(&stage, "PATCH", "a", json!({"settings": {"a": 1}}), &["Err(", "RepositoryNotFound"]).await;
+    stage.delete("a").await;
+    unguard(&stage).await;
+    operator.stop().await;
+}

@@ -52,7 +52,7 @@ pub(super) struct Metadata {
     annotations: Option<Annotations>,
 }
 
-/// Those that [`Review::take_over_change`] reads.
+/// Those that [`Review`] reads.
 #[derive(Deserialize, Serialize)]
 struct Annotations {
     #[serde(rename = "packages.deckhouse.io/take-over")]
@@ -67,6 +67,8 @@ struct Annotations {
     field_conflicts: Option<String>,
     #[serde(rename = "packages.deckhouse.io/keep-secrets")]
     keep_secrets: Option<String>,
+    #[serde(rename = "packages.deckhouse.io/await-package")]
+    await_package: Option<String>,
 }
 
 #[derive(Deserialize, Serialize)]

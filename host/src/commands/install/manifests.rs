@@ -3,6 +3,7 @@
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::request::AWAIT_PACKAGE;
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
@@ -36,6 +37,9 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
     if repository.name != LOCAL {
         draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
+    }
+    if repository.object().is_some() {
+        draft.object["metadata"]["annotations"][AWAIT_PACKAGE] = "true".into();
     }
     let Preview { permissions, .. } = match &session {
         Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,

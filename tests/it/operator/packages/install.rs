@@ -31,6 +31,7 @@ async fn one_command_writes_the_repository_the_approval_and_the_application() {
     let kinds = Vec::from_iter(printed.lines().filter_map(|it| it.strip_prefix("kind: ")));
     assert_eq!(kinds, ["PackageRepository", "ApplicationApproval", "Application"], "{printed}");
     assert!(printed.contains("ClusterRole") && !printed.contains(": secret"), "{printed}");
+    assert!(printed.contains("packages.deckhouse.io/await-package"), "{printed}");
     run(&stage, &format!("install {chart} --version 1.0.0"), 2).await;
     assert_eq!(stage.object(API, "Application", "a").await, Value::Null);
 
