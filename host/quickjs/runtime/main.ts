@@ -15,7 +15,7 @@ import { Headers, Request, Response, fetch } from "./fetch.ts";
 import { builtIn, importScripts, load, resolve } from "./modules.ts";
 import { URL, URLSearchParams } from "./url.ts";
 
-/** Reached before the sandbox's default limit of the stack, so that deep recursion throws an error with a trace. */
+/** Plain recursion reaches this before the sandbox's default limit of the stack, and so throws an error with a trace. */
 const STACK_BYTES = 160 * 1024;
 
 function complete<Result>(call: Call<Result>): Result {
