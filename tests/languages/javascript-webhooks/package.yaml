@@ -3,4 +3,3 @@ name: webhooks
 version: 0.1.0
 permissions:
   - {apiGroups: [apps], kinds: [Deployment], verbs: [validate, mutate], namespaces: ["*"]}
-  - {apiGroups: [example.com], kinds: [Widget], verbs: [convert], namespaces: ["*"]}

@@ -1,7 +1,6 @@
 import { hook } from "barbless";
 
 const rules = [{ apiGroups: ["apps"], apiVersions: ["v1"], resources: ["deployments"], operations: ["CREATE"] }];
-const conversions = [{ fromVersion: "v1", toVersion: "v2" }];
 
 hook("validate", { kubernetesValidating: [{ name: "replicas.example.com", rules }] }, ({ review }) => {
   if (review.request().object.spec.replicas > 10) review.deny("too many replicas");
@@ -10,9 +9,4 @@ hook("validate", { kubernetesValidating: [{ name: "replicas.example.com", rules 
 
 hook("mutate", { kubernetesMutating: [{ name: "defaults.example.com", rules }] }, ({ review }) => {
   review.allow({ object: { ...review.request().object, spec: { replicas: 3 } } });
-});
-
-hook("convert", { kubernetesCustomResourceConversion: [{ name: "up", crdName: "widgets.example.com", conversions }] }, ({ review }) => {
-  const { objects, desiredAPIVersion } = review.request();
-  review.converted(objects.map((it) => ({ ...it, apiVersion: desiredAPIVersion })));
 });
