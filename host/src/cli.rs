@@ -168,6 +168,9 @@ pub struct Dev {
     /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
+    /// Grant each permission that turns out to be missing, and add it to the manifest of its package.
+    #[arg(long, conflicts_with = "grants")]
+    pub write_permissions: bool,
     /// For a platform: the bundle whose modules are enabled. Default: `Default`.
     #[arg(long, value_name = "NAME")]
     pub bundle: Option<String>,

@@ -42,11 +42,16 @@ impl LocalPlatform {
         let loaded: Vec<_> =
             packages.iter().filter_map(|it| Some((it, Package::load(read_package(it).ok()?).ok()?))).collect();
         let packages: Vec<_> = loaded.iter().map(|(folder, package)| (folder.as_path(), package)).collect();
-        Ok(Self::complete(described(folder, file)?, &packages, kube_version))
+        Ok(Self::complete(described(folder, file)?, is_operator_configuration(file), &packages, kube_version))
     }
 
-    /// Assumes what the user did not describe.
-    pub(crate) fn complete(described: Option<Platform>, packages: &[(&Path, &Package)], kube_version: &str) -> Self {
+    /// Assumes what the user did not describe. With `has_all_values`, no placeholder is added to the described values.
+    pub(crate) fn complete(
+        described: Option<Platform>,
+        has_all_values: bool,
+        packages: &[(&Path, &Package)],
+        kube_version: &str,
+    ) -> Self {
         let mut notes = Vec::new();
         let mut platform = described.unwrap_or_else(|| {
             let mut platform = Platform::default();
@@ -62,10 +67,14 @@ impl LocalPlatform {
         });
         platform.kubernetes_version = Platform::parse_server_version(kube_version).ok();
         for (folder, package) in packages.iter().filter(|(_, package)| assumptions::needs_platform_values(package)) {
-            if platform.values.is_empty() {
+            let given = platform.values.clone();
+            if given.is_empty() || !has_all_values {
                 assumptions::add_placeholder_values(&mut platform);
+            }
+            if platform.values != given {
                 notes.push(
-                    "using placeholder global values; set platform.values in dev.yaml or with --platform".to_owned(),
+                    "using placeholder global values where platform.values of dev.yaml or --platform sets none"
+                        .to_owned(),
                 );
             }
             if assumptions::add_placeholder_images(&mut platform, package, image_folders(folder)) {
@@ -96,6 +105,11 @@ pub(crate) fn described(folder: &Path, file: Option<&Path>) -> Result<Option<Pla
     let Some(file) = folders.map(|it| it.join("dev.yaml")).find(|it| it.is_file()) else { return Ok(None) };
     let document = files::read_document(&file)?;
     document.get("platform").filter(|it| !it.is_null()).map(|section| parse(&file, section)).transpose()
+}
+
+/// Whether `--platform` is the configuration of an operator, which would see no other values than those in it.
+pub(crate) fn is_operator_configuration(file: Option<&Path>) -> bool {
+    file.is_some_and(|file| files::read_argument(file).is_ok_and(|document| document["kind"] == KIND))
 }
 
 /// Reads the section by the rules of the operator's configuration.

@@ -1,5 +1,7 @@
 //! Packages written for Deckhouse.
 
+mod hooks;
+
 use std::path::Path;
 
 use serde_json::json;
@@ -56,6 +58,19 @@ fn a_described_platform_is_used_and_the_flag_wins() {
     assert_run(package.path(), "render @ --platform @/old.yaml", 0, &["class: two"]);
     assert_run(package.path(), "render @ --platform @/bad.yaml", 2, &["BadPlatform", "bad.yaml", "quote"]);
     assert_run(package.path(), "plan @ --platform @/old.yaml", 1, &["found 1.60.0"]);
+}
+
+#[test]
+fn described_values_go_over_the_placeholders_unless_they_are_an_operators() {
+    let values = "platform: {version: '1.80', values: {applications: {https: {mode: CertManager}}}}";
+    let operator = format!("kind: OperatorConfiguration\n{values}");
+    let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}, data: {\
+        both: '{{ .Platform.applications.https.mode }}/{{ .Platform.applications.ingressClass }}/', \
+        version: '{{ .Platform.discovery.kubernetesVersion }}'}}";
+    let files = [("dev.yaml", values), ("operator.yaml", operator.as_str()), ("templates/b.yaml", template)];
+    let package = folder(&[&APPLICATION[..], &files].concat());
+    assert_run(package.path(), "render @ --kube-version v1.33.2", 0, &["'CertManager/nginx/'", "'1.33.2'"]);
+    assert_run(package.path(), "render @ --platform @/operator.yaml", 0, &["'CertManager//'"]);
 }
 
 #[test]

@@ -21,7 +21,7 @@ const OTHER_WORDS: &[&str] = &[
     // Kubernetes: kinds, values of fields, and reasons that Barbless only reads.
     "AdmissionReview ConversionReview DeleteOptions Status Scale TokenReview SubjectAccessReview PodSecurityPolicy \
      CSIStorageCapacity LeaseCandidate LocalSubjectAccessReview PodCertificateRequest ResourceClaim \
-     ResourceClaimTemplate SecretProviderClass Class VolumeAttributesClass \
+     ResourceClaimTemplate SecretProviderClass HTTPRoute ListenerSet RegularExpression Class VolumeAttributesClass \
      SelfSubjectAccessReview SelfSubjectReview SelfSubjectRulesReview \
      SecretList ClusterRoleList ClusterRoleBindingList RoleList RoleBindingList True False Normal Warning Success \
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \

@@ -50,6 +50,8 @@ spec:
   validations:
     - expression: >-
         !variables.managed || variables.exempt || (request.operation == 'DELETE' && request.resource.resource == 'pods')
+        || (request.operation == 'UPDATE' && request.resource.resource == 'secrets'
+        && 'packages.deckhouse.io/initial-secret' in oldObject.metadata.labels)
       reason: Forbidden
       message: an Application manages this object; change its settings, or set its spec.maintenance to NoResourceReconciliation
 ---

@@ -148,6 +148,11 @@ pub enum Effect {
         /// Run no pre-delete and post-delete hooks of the chart.
         skip_hooks: bool,
     },
+    /// Wait until the objects are gone that the uninstall of a module has left terminating for its afterDeleteHelm hooks.
+    AwaitRemoval {
+        /// To be given back.
+        ticket: Ticket,
+    },
     /// Delete orphan resources.
     Purge {
         /// To be given back.
@@ -241,6 +246,7 @@ impl Effect {
             | Self::Rollback { ticket, .. }
             | Self::SettleRollback { ticket, .. }
             | Self::Uninstall { ticket, .. }
+            | Self::AwaitRemoval { ticket }
             | Self::Purge { ticket }
             | Self::Undeploy { ticket }
             | Self::PersistDeletion { ticket, .. }

@@ -369,8 +369,7 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
             if let Some(why) = kinds::malformed(gvk) {
                 return deny(Code::BadBinding.as_str(), &what, why, "spell apiVersion and kind as the API server does");
             }
-            let only_name = if let [name] = names { Some(name.as_str()) } else { None };
-            if let Some(own) = kinds::unreadable(application, gvk, only_name) {
+            if let Some(own) = kinds::unreadable(application, gvk, names.first().map(String::as_str)) {
                 return deny(Code::HostObject.as_str(), &what, own, "hooks cannot see the objects of the host itself");
             }
             if names.len() > limits::NAMES_PER_BINDING {

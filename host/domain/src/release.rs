@@ -35,6 +35,8 @@ pub mod history;
 mod identity;
 mod names;
 mod nulls;
+#[doc(hidden)]
+pub mod object_names;
 mod order;
 mod output;
 mod removal;
@@ -71,7 +73,7 @@ pub use identity::ReleaseIdentity;
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
 pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure, speakers};
-pub use removal::{RemovalInput, is_permanent, plan_removal, plan_test, why_kept};
+pub use removal::{RemovalInput, is_permanent, plan_removal, plan_removal_without_waiting, plan_test, why_kept};
 pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
 #[doc(hidden)]

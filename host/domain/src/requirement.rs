@@ -200,6 +200,8 @@ impl Platform {
     #[must_use]
     pub fn for_templates(&self, kube_version: &str) -> serde_json::Value {
         let mut root = serde_json::Value::Object(self.values.clone());
+        // Deckhouse writes it without the `v` of `.Capabilities.KubeVersion`.
+        let kube_version = kube_version.strip_prefix('v').unwrap_or(kube_version);
         crate::values::merge(&mut root, &serde_json::json!({"discovery": {"kubernetesVersion": kube_version}}));
         if let Some(version) = &self.deckhouse_version {
             root["deckhouseVersion"] = format!("v{version}").into();

@@ -3,8 +3,13 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::event::Failure;
+use crate::reason::Code;
 use crate::release::Rendered;
 use crate::values::merge;
+
+const SCALE_DISABLED: &str = "packages.deckhouse.io/scale-disabled";
+const SCALE_DOWN_DISABLED: &str = "packages.deckhouse.io/scale-down-disabled";
 
 /// What a user wants of one workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +54,40 @@ pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Vec<S
     warnings
 }
 
+/// Internal. Checks the requested replicas against the annotations of the rendered workloads and their autoscalers.
+///
+/// # Errors
+/// `ScalingForbidden`.
+#[doc(hidden)]
+pub fn check_scaling(requests: &[ResourceRequest], rendered: &[Rendered]) -> Result<(), Failure> {
+    for ResourceRequest { kind, name, replicas, .. } in requests {
+        let Some(wanted) = replicas.map(i64::from) else { continue };
+        for Rendered { object, source } in rendered {
+            let (spec, metadata) = (&object["spec"], &object["metadata"]);
+            let (count, target) = (|field: &str| spec[field].as_i64().unwrap_or(1), &spec["scaleTargetRef"]);
+            let (least, most) = if object["kind"] == *kind && metadata["name"] == *name {
+                (count("replicas"), count("replicas"))
+            } else if object["kind"] == "HorizontalPodAutoscaler" && target["kind"] == *kind && target["name"] == *name
+            {
+                (count("minReplicas"), count("maxReplicas"))
+            } else {
+                continue;
+            };
+            let has = |annotation: &str| metadata["annotations"][annotation] == "true";
+            let (annotation, rule) = if has(SCALE_DISABLED) && (wanted, wanted) != (least, most) {
+                (SCALE_DISABLED, "cannot be scaled".to_owned())
+            } else if has(SCALE_DOWN_DISABLED) && wanted < least {
+                (SCALE_DOWN_DISABLED, format!("cannot have fewer than {least} replicas"))
+            } else {
+                continue;
+            };
+            let message = format!("spec.resourceRequests: {kind} '{name}' {rule}: {source} sets {annotation}");
+            return Err(Code::ScalingForbidden.failure(message).hint("change or remove `replicas` in that request"));
+        }
+    }
+    Ok(())
+}
+
 fn container<'a>(pod: &'a mut Value, name: &str) -> Option<&'a mut Value> {
     let lists =
         pod.as_object_mut()?.iter_mut().filter(|(key, _)| matches!(key.as_str(), "containers" | "initContainers"));
@@ -58,6 +97,30 @@ fn container<'a>(pod: &'a mut Value, name: &str) -> Option<&'a mut Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn annotations_of_a_workload_or_its_autoscaler_limit_the_replicas() {
+        let workload = json!({"kind": "Deployment", "metadata": {"name": "web"}, "spec": {"replicas": 2}});
+        let autoscaler = json!({"kind": "HorizontalPodAutoscaler", "spec": {
+            "scaleTargetRef": {"kind": "Deployment", "name": "web"}, "minReplicas": 2, "maxReplicas": 3,
+        }});
+        for (object, annotation, value, expected) in [
+            (&workload, SCALE_DISABLED, "true", [false, true, false]),
+            (&workload, SCALE_DISABLED, "false", [true; 3]),
+            (&workload, SCALE_DOWN_DISABLED, "true", [false, true, true]),
+            (&autoscaler, SCALE_DISABLED, "true", [false; 3]),
+            (&autoscaler, SCALE_DOWN_DISABLED, "true", [false, true, true]),
+        ] {
+            let mut rendered = [Rendered { object: object.clone(), source: String::new() }];
+            rendered[0].object["metadata"]["annotations"][annotation] = value.into();
+            let allowed = [1, 2, 3].map(|replicas| {
+                let (kind, name) = ("Deployment".into(), "web".into());
+                let request = ResourceRequest { kind, name, replicas: Some(replicas), containers: Vec::new() };
+                check_scaling(&[request], &rendered).is_ok()
+            });
+            assert_eq!(allowed, expected, "{annotation} on {}", object["kind"]);
+        }
+    }
 
     #[test]
     fn requests_are_merged_resource_by_resource_and_what_is_not_there_is_told() {

@@ -603,7 +603,7 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Run { at: RunAt::After(_), .. } => hook(Stage::AfterHelm),
         Task::Disable(DisableAt::Bindings) => "waiting for the snapshots of the hooks".to_owned(),
         Task::Disable(DisableAt::Before(_)) => hook(Stage::BeforeDeleteHelm),
-        Task::Disable(DisableAt::Uninstall) => "removing the objects".to_owned(),
+        Task::Disable(DisableAt::Uninstall | DisableAt::Gone) => "removing the objects".to_owned(),
         Task::Disable(DisableAt::After(_)) => hook(Stage::AfterDeleteHelm),
         Task::Disable(DisableAt::Stop | DisableAt::Idle) => "stopping the hooks".to_owned(),
         Task::Disable(DisableAt::Purge | DisableAt::Purged) => "deleting orphan resources".to_owned(),

@@ -2,18 +2,19 @@
 //!
 //! Layers, the lowest first: static `values.yaml` · defaults of the settings · `spec.settings` · defaults of the values ·
 //! changes by hooks. The effective settings are the second and the third. Objects are merged, everything else is
-//! replaced.
+//! replaced. For a module, as in addon-operator, defaults fill only what `values.yaml` leaves out.
 //!
 //! The whole document is checked after every change of any layer, before anything is accepted: a bad default is found
-//! when it is loaded, not when some hook happens to change something else. A hook can neither change a setting nor hide
-//! one: whatever the schema of the settings has at its root belongs to the user.
+//! when it is loaded, not when some hook happens to change something else. A hook cannot change a setting. Only a hook
+//! in the format of addon-operator can hide one in the values, until the user changes that setting.
 //!
 //! A module also has `/global`. It lies over all layers and is none of them: no schema of the module sees it, no hook
 //! changes it, and it is not among the changes that are stored.
 
 mod helm;
+mod overrides;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -49,6 +50,9 @@ const ORPHAN_KINDS_MAX: usize = 100;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Patches {
     entries: Vec<Patch>,
+    /// For the pointer of each change that hides a setting: the digest of that setting at the time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    hidden_settings: BTreeMap<String, String>,
 }
 
 /// One stored change.
@@ -86,7 +90,7 @@ impl From<Patch> for StoredPatch {
 
 impl Patches {
     /// None.
-    pub const EMPTY: Self = Self { entries: Vec::new() };
+    pub const EMPTY: Self = Self { entries: Vec::new(), hidden_settings: BTreeMap::new() };
 
     /// All of them, in order.
     #[must_use]
@@ -103,13 +107,13 @@ impl Patches {
     /// Without the changes of hooks that are not in the set: a new version of a package may have lost some.
     #[must_use]
     pub fn only_of(&self, hooks: &BTreeSet<String>) -> Self {
-        Self { entries: self.entries.iter().filter(|entry| hooks.contains(&entry.hook)).cloned().collect() }
+        self.filtered(|entry| hooks.contains(&entry.hook))
     }
 
     /// Without the changes of one hook.
     #[must_use]
     pub fn without(&self, hook: &str) -> Self {
-        Self { entries: self.entries.iter().filter(|entry| entry.hook != hook).cloned().collect() }
+        self.filtered(|entry| entry.hook != hook)
     }
 
     fn store(&mut self, hook: &str, change: &ValuesChange) {
@@ -164,7 +168,7 @@ impl Patches {
     fn compact(&mut self, base: &Value) {
         let mut document = base.clone();
         self.entries.retain(|entry| {
-            let one = Self { entries: vec![entry.clone()] };
+            let one = Self { entries: vec![entry.clone()], ..Self::default() };
             let needed = entry.change.value.is_some() || document.pointer(&entry.change.pointer).is_some();
             if needed {
                 one.apply(&mut document);
@@ -203,9 +207,10 @@ pub fn compute(
     previous: Option<&Computed>,
     values_bytes: u64,
 ) -> Result<Computed, Vec<Problem>> {
-    let settings = effective_settings(package, settings, previous.map(|previous| &*previous.settings))?;
-    let mut values = base(package, &settings)?;
-    patches.apply(&mut values);
+    let written = settings;
+    let settings = effective_settings(package, written, previous.map(|previous| &*previous.settings))?;
+    let mut values = base(package, written, &settings)?;
+    patches.without_outdated(&settings).as_ref().unwrap_or(patches).apply(&mut values);
     if package.uses_helm_values() {
         // The user may have set a value since a hook did.
         helm::apply_settings(&mut values, &settings);
@@ -255,12 +260,18 @@ pub fn effective_settings(
     Ok(settings)
 }
 
-/// All layers but the changes by hooks.
-fn base(package: &Package, settings: &Value) -> Result<Value, Vec<Problem>> {
+/// All layers but the changes by hooks. `written` are the settings without their defaults.
+fn base(package: &Package, written: &Value, settings: &Value) -> Result<Value, Vec<Problem>> {
     let mut values = static_values(package);
-    match package.uses_helm_values() {
-        true => helm::apply_settings(&mut values, settings),
-        false => merge(&mut values, settings),
+    if package.uses_helm_values() {
+        helm::apply_settings(&mut values, settings);
+    } else if let Some(schema) = package.settings_schema.as_ref().filter(|_| is_module(package)) {
+        if written.is_object() {
+            merge(&mut values, written);
+        }
+        schema.fill_defaults(VALUES, &mut values)?;
+    } else {
+        merge(&mut values, settings);
     }
     // A schema of values includes that of the settings, whose defaults also go into objects of `values.yaml`.
     if let Some(schema) = package.values_schema.as_ref().or(package.settings_schema.as_ref()) {
@@ -389,6 +400,7 @@ impl Values {
         values_bytes: u64,
     ) -> Result<Self, Vec<Problem>> {
         let own = compute(&package, &settings, &patches, previous, values_bytes)?;
+        let patches = patches.without_outdated(&own.settings).unwrap_or(patches);
         Ok(Self { of_chart: package.uses_helm_values(), package, settings, patches, own, whole: None, values_bytes })
     }
 
@@ -406,9 +418,9 @@ impl Values {
     ) -> Result<(Self, Vec<Unfit>), Vec<Problem>> {
         let mut values = Self::new(package, settings, Patches::default(), None, values_bytes)?;
         let mut unfit: Vec<Unfit> = Vec::new();
-        let mut kept = Patches::default();
+        let mut kept = Patches { entries: Vec::new(), hidden_settings: patches.hidden_settings.clone() };
         for entry in patches.entries.iter().take(CHANGES_MAX) {
-            match values.refuse(&entry.change) {
+            match values.refuse(&entry.change, patches.hidden_settings.contains_key(&entry.change.pointer)) {
                 None => kept.entries.push(entry.clone()),
                 Some(_) if unfit.iter().any(|one| one.hook == entry.hook) => {}
                 Some(problem) => unfit.push(Unfit { hook: entry.hook.clone(), problems: vec![problem] }),
@@ -493,10 +505,25 @@ impl Values {
     /// Changes that are malformed, touch a setting or lead through something that is neither object nor list; a
     /// document that is too large or violates the schema. Nothing is accepted then.
     pub fn apply_changes(&self, hook: &str, changes: &[ValuesChange]) -> Result<Self, Vec<Problem>> {
+        self.apply_hook_changes(hook, changes, false)
+    }
+
+    /// Internal. The same for a hook that may or may not hide settings in the values.
+    ///
+    /// # Errors
+    /// As [`Self::apply_changes`].
+    #[doc(hidden)]
+    pub fn apply_hook_changes(
+        &self,
+        hook: &str,
+        changes: &[ValuesChange],
+        may_hide_settings: bool,
+    ) -> Result<Self, Vec<Problem>> {
         if changes.is_empty() {
             return Ok(self.clone());
         }
-        let mut problems: Vec<Problem> = changes.iter().filter_map(|change| self.refuse(change)).collect();
+        let mut problems: Vec<Problem> =
+            changes.iter().filter_map(|change| self.refuse(change, may_hide_settings)).collect();
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -504,7 +531,12 @@ impl Values {
         let mut patches = self.patches.clone();
         for change in changes {
             match apply(&mut values, change) {
-                Ok(Some(stored)) => patches.store(hook, &stored),
+                Ok(Some(stored)) => {
+                    patches.store(hook, &stored);
+                    if may_hide_settings && segments(&stored.pointer).is_some_and(|path| self.is_setting(&path)) {
+                        patches.note_hidden(&stored.pointer, &self.own.settings);
+                    }
+                }
                 Ok(None) => {}
                 Err(problem) => problems.push(problem),
             }
@@ -513,8 +545,9 @@ impl Values {
             return Err(problems);
         }
         // The settings have been checked, and so have the layers below the changes.
-        let base = base(&self.package, &self.own.settings)?;
+        let base = base(&self.package, &self.settings, &self.own.settings)?;
         patches.compact(&base);
+        patches.forget_unused_digests();
         if patches.entries.len() > CHANGES_MAX {
             let message = format!("hooks have changed more than {CHANGES_MAX} paths");
             let problem = Problem::new(Code::TooManyChanges.as_str(), VALUES, "", message);
@@ -537,8 +570,15 @@ impl Values {
         }))
     }
 
+    fn is_setting(&self, path: &[String]) -> bool {
+        let Some(root) = path.first() else { return false };
+        let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
+        declared
+            || (self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, path)))
+    }
+
     /// Why a change cannot be made whatever the document is.
-    fn refuse(&self, change: &ValuesChange) -> Option<Problem> {
+    fn refuse(&self, change: &ValuesChange, may_hide_settings: bool) -> Option<Problem> {
         let at = |reason: &str, message: String| Problem::new(reason, VALUES, &change.pointer, message);
         let Some(path) = segments(&change.pointer).filter(|path| path.len() <= POINTER_SEGMENTS) else {
             let message =
@@ -559,10 +599,8 @@ impl Values {
                 ),
             );
         }
-        let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
-        let is_set =
-            self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, &path));
-        if declared || is_set {
+        // The templates of a chart get the settings on top of what hooks have set.
+        if self.is_setting(&path) && (self.of_chart || !may_hide_settings) {
             let message = format!("'{root}' is a user setting, which a hook cannot change");
             return Some(at(Code::SettingOverridden.as_str(), message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \

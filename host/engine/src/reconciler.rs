@@ -34,7 +34,7 @@ pub use control::inspect::{ADDON_OPERATOR, Inspection};
 pub use control::settings_from::{SpecObserver, resolve_settings};
 pub use control::survey::survey;
 pub use control::test_runner::{HookTestResult, HookTestRunner};
-pub use environment::auto_grant::{AutoGrant, Findings, Purpose};
+pub use environment::auto_grant::{AutoGrant, Findings, PermissionSink, Purpose};
 pub use environment::clock::{LoopClock, now};
 pub use environment::instance::{ApprovalSource, DeletionApproval, Grants, Instance, KnownApprovals};
 pub use environment::library::{Compiled, Library, Loan};

@@ -124,6 +124,8 @@ pub struct Circumstances {
     pub limits: LimitOverrides,
     /// The run's requests, with their responses.
     pub exchanges: Vec<Exchange>,
+    /// The options of a `process-hooks` component.
+    pub process_options: barbless_sandbox::ProcessOptions,
 }
 
 /// The rings. A clone is cheap and shares them.

@@ -224,6 +224,7 @@ impl<'a> Conductor<'a> {
         instance.operator_namespace = Some(self.shared.config.namespace.clone());
         instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
         instance.is_operator = true;
+        instance.auto_grant = self.shared.auto_grant(id.name());
         instance.module_repository = origin.map(|it| it.repository.clone());
         instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;

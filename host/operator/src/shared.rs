@@ -1,12 +1,12 @@
 //! The state that all parts of an operator share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::shard::Shard;
-use barbless_engine::reconciler::{KnownApprovals, Registrar, Services};
+use barbless_engine::reconciler::{AutoGrant, KnownApprovals, PermissionSink, Registrar, Services};
 
 use crate::catalog::Catalogue;
 use crate::config::Config;
@@ -35,9 +35,20 @@ pub struct Shared {
     /// They start once their release records are signed.
     pub(crate) being_signed: tokio::sync::watch::Sender<BTreeSet<ApplicationId>>,
     pub(crate) approvals: tokio::sync::watch::Sender<KnownApprovals>,
+    pub(crate) permission_sink: OnceLock<Arc<dyn PermissionSink>>,
 }
 
 impl Shared {
+    /// Internal. Grants packages whatever they turn out to need, and reports it. Only for a cluster inside this process.
+    #[doc(hidden)]
+    pub fn grant_on_demand(&self, sink: Arc<dyn PermissionSink>) {
+        self.permission_sink.get_or_init(|| sink);
+    }
+
+    pub(crate) fn auto_grant(&self, package: &str) -> Option<AutoGrant> {
+        self.permission_sink.get().map(|sink| AutoGrant::reporting(sink, package))
+    }
+
     /// Whether this process holds the Lease.
     #[must_use]
     pub fn is_leader(&self) -> bool {

@@ -47,3 +47,5 @@ pub use crate::inspect::{Facts, facts};
 pub use crate::jq::{JqError, JqFilter};
 pub use crate::preinitialize::preinitialize;
 pub use crate::prepared::{AssessedStatus, CallOutcome, Health, Prepared, Verdict};
+#[doc(hidden)]
+pub use crate::process::ProcessOptions;

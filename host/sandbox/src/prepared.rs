@@ -39,6 +39,7 @@ const MESSAGE_BYTES: usize = 4096;
 pub struct Prepared {
     pub(crate) linked: Arc<Linked>,
     limits: Arc<GuestLimits>,
+    pub(crate) process_options: process::ProcessOptions,
 }
 
 /// What was linked.
@@ -118,7 +119,7 @@ pub struct Health {
 
 impl Prepared {
     pub(crate) fn new(linked: Linked, limits: Arc<GuestLimits>) -> Self {
-        Self { linked: Arc::new(linked), limits }
+        Self { linked: Arc::new(linked), limits, process_options: process::ProcessOptions::default() }
     }
 
     /// The component.
@@ -143,7 +144,7 @@ impl Prepared {
             stack_bytes: engine.stack_bytes,
             ..limits.clone()
         };
-        Self { linked: Arc::clone(&self.linked), limits: Arc::new(limits) }
+        Self { limits: Arc::new(limits), ..self.clone() }
     }
 
     /// Runs a hook in a store of its own. Never fails: how it ended is part of the outcome.
@@ -216,7 +217,7 @@ impl Prepared {
         };
         let instance = pre.instantiate_async(&mut *store).await?;
         if exports.run.is_none() {
-            return Box::pin(process::run(store, &instance, run, component, input)).await;
+            return Box::pin(process::run(store, &instance, run, component, input, self.process_options)).await;
         }
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
@@ -308,7 +309,7 @@ impl Prepared {
         let Linked { lane, share, component, .. } = &*self.linked;
         let _permit = lane.permit(share).await;
         let state = State::new(access, Arc::clone(&self.limits), share, component.script());
-        let (Self { linked, limits }, clock) = (self.clone(), Arc::clone(&state.clock));
+        let (Self { linked, limits, .. }, clock) = (self.clone(), Arc::clone(&state.clock));
         let work = async move {
             let clock = Arc::clone(&state.clock);
             let mut store = linked.machine.store(state);

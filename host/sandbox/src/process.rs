@@ -15,9 +15,11 @@ use crate::error::LoadError;
 use crate::outcome::hook_error;
 use crate::state::State;
 use crate::text::shown;
+pub use options::ProcessOptions;
 use request::Request;
 use response::Response;
 
+mod options;
 mod request;
 mod response;
 
@@ -82,7 +84,9 @@ pub(crate) async fn run(
     export: ComponentExportIndex,
     component: &Component,
     input: &RunInput,
+    mut options: ProcessOptions,
 ) -> wasmtime::Result<RunEnd> {
+    options.has_root_values &= component.follows_addon_operator();
     let failed = |code: &str, message| {
         hook_error(HookError { code: code.to_owned(), message, hint: None, retry_after_ms: None })
     };
@@ -90,13 +94,13 @@ pub(crate) async fn run(
     let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == input.hook)) else {
         return Ok(failed(Code::HookNotFound.as_str(), format!("the component has no hook '{}'", input.hook)));
     };
-    let request = match Request::new(index, hook, input, store.data().limits.memory_bytes) {
+    let request = match Request::new(index, hook, input, options, store.data().limits.memory_bytes) {
         Ok(request) => request,
         Err(why) => return Ok(failed(Code::SnapshotNotSynchronised.as_str(), why)),
     };
     let function = instance.get_typed_func::<(Request,), (Response,)>(&mut *store, export)?;
     let (response,) = function.call_async(&mut *store, (request,)).await?;
-    response.collect(store.data_mut(), input)?;
+    response.collect(store.data_mut(), input, options)?;
     Ok(response.error.map_or(RunEnd::Ok, |message| failed(Code::HookProgramFailed.as_str(), message)))
 }
 

@@ -23,7 +23,7 @@ use barbless_engine::bundle::Folder;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::{Notice, Notices};
-use barbless_engine::reconciler::{self, Grants, Handle, Instance, Services};
+use barbless_engine::reconciler::{self, AutoGrant, Grants, Handle, Instance, Services};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
 use barbless_engine::setup;
@@ -41,11 +41,13 @@ use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_cluster, output};
 use leftovers::{everything, leftovers, stateful_sets};
+use permissions::ManifestWriter;
 
 mod grant;
 mod hooks;
 mod leftovers;
 mod observe;
+mod permissions;
 pub(crate) mod platform;
 mod reload;
 mod web;
@@ -94,6 +96,8 @@ struct Session {
     /// The last run of earlier sessions with the same folder; 0 if there was none.
     earlier: u64,
     observer: AbortOnDropHandle<()>,
+    /// Set with `--write-permissions`.
+    writer: Option<Arc<ManifestWriter>>,
     /// Without a sender the facts of the platform would count as gone.
     _platform: watch::Sender<Platform>,
 }
@@ -119,6 +123,10 @@ fn runs_after(services: &Services, id: &ApplicationId, earlier: u64) -> Vec<Arc<
 pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
     let chart = crate::source::resolve(&args.package, &args.source).await?;
+    if args.write_permissions && (chart.is_downloaded() || !chart.path.is_dir()) {
+        return Err(Report::new(Code::BadArguments.as_str(), "--write-permissions needs a local folder")
+            .hint("download and unpack the chart first"));
+    }
     let args = &Dev { package: chart.path.clone(), ..args.clone() };
     let mut ui = Ui::new(args.output != Output::Table);
     // What costs nothing is checked before hooks are built.
@@ -191,6 +199,8 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         ui.finish();
         result
     };
+    let written = session.writer.as_ref().map_or(Ok(()), |it| it.result());
+    let exit = exit.and_then(|exit| written.map(|()| exit));
     session.handle.stop();
     // Nothing depends on its last word.
     let _ = tokio::time::timeout(LAST_WORD, session.handle.ended()).await;
@@ -269,7 +279,8 @@ async fn start(
         owner,
         platform: facts,
     });
-    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant);
+    let writer = args.write_permissions.then(|| ManifestWriter::new(vec![(args.package.clone(), manifest.clone())]));
+    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
     cluster
         .create_application(&id, &manifest.name, &manifest.version.to_string(), &Value::Object(script.settings.clone()))
         .await?;
@@ -285,6 +296,7 @@ async fn start(
         dev_grant,
         earlier,
         observer,
+        writer,
         _platform: platform,
     })
 }
@@ -297,9 +309,13 @@ fn reconcile(
     manifest: &Manifest,
     grants: Grants,
     dev_grant: &Trust,
+    writer: Option<&Arc<ManifestWriter>>,
 ) -> (Handle, AbortOnDropHandle<()>) {
     let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
-    instance.auto_grant = auto_grant(&args.package, &instance.grants);
+    instance.auto_grant = match writer {
+        Some(writer) => Some(AutoGrant::reporting(&writer.sink(), &manifest.name)),
+        None => auto_grant(&args.package, &instance.grants),
+    };
     instance.dev_grant = Some(dev_grant.clone());
     instance.approval = reconciler::DeletionApproval::Warn;
     let handle = reconciler::start(Arc::clone(services), instance);

@@ -1,6 +1,7 @@
 //! `barbless permissions`: what a package needs, as a block to paste.
 
-mod manifest;
+pub(super) mod manifest;
+mod module;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use barbless_engine::reconciler::{AutoGrant, Findings, Grants, Instance, Purpose
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
 
+use self::module::PlatformObjects;
 use crate::cli::Permissions;
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
@@ -97,12 +99,22 @@ async fn missing(
         local_package::identity_of(manifest, args.namespace.as_deref().or(default_namespace), args.name.as_deref())?;
     local_package::prepare_cluster(&cluster, &id, &script).await?;
     let local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), local_package::KUBERNETES_VERSION)?;
-    let (_platform, facts) = tokio::sync::watch::channel(local.announce());
+    let (mut platform, mut objects) = (local.announce(), PlatformObjects::around(&args.package)?);
+    if id.is_module() && !id.is_global() {
+        platform = objects.with_global_values(&args.package, &platform)?;
+    }
+    let (_platform, facts) = tokio::sync::watch::channel(platform);
     let sandbox = setup::development_sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+    let mut all_settings = Box::pin(objects.settings(&args.package, &manifest.name, &sandbox)).await?;
+    if all_settings.is_empty() || !args.values.after(args.settings.as_ref()).is_empty() {
+        all_settings = script.all_settings();
+    }
     let services = Services::temporary(cluster, sandbox, "permissions", facts);
     let mut all = Findings::default();
-    for settings in script.all_settings() {
+    for settings in all_settings {
         for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
+            // The first survey installs the module's CRDs.
+            objects.apply(&services.cluster).await;
             let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             instance.auto_grant = Some(AutoGrant::new(purpose));
             let version = manifest.version.to_string();
@@ -121,5 +133,8 @@ async fn missing(
             }
         }
     }
+    all.gaps.extend(objects.unapplied().map(|object| {
+        format!("permissions may be incomplete: {object} of dev.yaml cannot be created in a preview; use `barbless dev --write-permissions`")
+    }));
     Ok(Findings { granted: needs::consolidate(&all.granted), ..all })
 }

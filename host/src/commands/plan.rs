@@ -160,7 +160,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// If the package or its settings are bad, or the API server does not answer. What goes wrong once hooks have run is a
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Document, Report> {
-    let local = LocalPlatform::complete(None, &[], &Cluster::new(client.clone()).version().await?);
+    let local = LocalPlatform::complete(None, true, &[], &Cluster::new(client.clone()).version().await?);
     foresee_with(client, sandbox, wish, None, local, &[]).await
 }
 

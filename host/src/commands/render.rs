@@ -135,7 +135,7 @@ fn package(args: &Render) -> Result<template::Rendered, Report> {
     let computed = computed.map_err(|problems| Report::from(report::failure_of(&problems)))?;
     let mut values = Value::clone(&computed.values);
     if given_version.is_string() {
-        // Deckhouse writes it without the leading `v`.
+        // As given, and not as `kube_version` has normalized it.
         values[GLOBAL] = platform.global();
         values[GLOBAL]["discovery"]["kubernetesVersion"] = given_version;
     }

@@ -48,10 +48,10 @@ pub(crate) async fn command(args: &Replay) -> Result<Exit, Report> {
     };
     let input = Arc::new(recording.input().ok_or_else(|| Recording::not_kept(args.run))?);
     let kept = recording.component();
-    let Recording { record, limits, exchanges, .. } = recording;
+    let Recording { record, limits, exchanges, process_options, .. } = recording;
     let (bytes, words) = component(args, kept.clone(), &record)?;
     let sandbox = setup::sandbox(cache)?.with_overrides(LimitOverrides::merged([&limits, &args.limits.overrides()]));
-    let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input, &exchanges).await?;
+    let (outcome, told) = run(&sandbox, bytes.clone(), &words, &input, &exchanges, process_options).await?;
     let mut notes = Vec::new();
     if args.component.is_some() {
         notes = changed_bindings(&sandbox, kept, &record, bytes.clone()).await;
@@ -98,7 +98,8 @@ impl Repeated {
         })?;
         let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(recording.limits.clone());
         let words = format!("the component of run {id}");
-        let (outcome, mut told) = run(&sandbox, bytes, &words, &input, &recording.exchanges).await?;
+        let (outcome, mut told) =
+            run(&sandbox, bytes, &words, &input, &recording.exchanges, recording.process_options).await?;
         told.extend_from_slice(&recording.record.told);
         Ok(Self { recording, input, outcome, told })
     }
@@ -193,6 +194,7 @@ async fn run(
     words: &str,
     input: &Arc<RunInput>,
     exchanges: &[Exchange],
+    options: barbless_sandbox::ProcessOptions,
 ) -> Result<(RunOutcome, Vec<String>), Report> {
     let component = load(sandbox, bytes, words).await?;
     let Some(declaration) = component.hooks().iter().find(|hook| hook.name == input.hook) else {
@@ -209,7 +211,8 @@ async fn run(
     // out, so nothing is to be allowed.
     let prepared = sandbox
         .prepare(&component, &id, &Grant { interfaces: Interface::ALL.into(), ..Grant::none() })
-        .map_err(|error| Report::of(error.reason(), &error).at(words).hint(error.hint()))?;
+        .map_err(|error| Report::of(error.reason(), &error).at(words).hint(error.hint()))?
+        .with_process_options(options);
     let (outcome, _) = prepared.run_with(input, &Recorded::from(exchanges.to_vec())).await;
     let said = RunOutput::of(&outcome);
     Ok((outcome, [told(input, Some(declaration), &said), told_of_responses(exchanges, &said)].concat()))

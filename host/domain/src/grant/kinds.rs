@@ -58,11 +58,16 @@ pub(super) fn must_be_named(gvk: &Gvk) -> bool {
     gives_rights(gvk) || is_lease(gvk)
 }
 
-/// Why no grant allows reading a kind, or its object of this name. A module gets the settings of its ModuleConfig anyway.
+/// Why no grant allows reading a kind, or its object of this name. A module can read ModuleConfigs, but only by name.
 pub(super) fn unreadable(application: &ApplicationId, gvk: &Gvk, name: Option<&str>) -> Option<&'static str> {
-    let is_config = gvk.group == "deckhouse.io" && gvk.kind == "ModuleConfig";
-    let is_own_config = is_config && application.is_module() && name == Some(application.name());
-    forbidden(application, gvk).filter(|_| !gvk.is_definition() && !is_own_config)
+    if is_module_config(gvk) && application.is_module() {
+        return name.is_none().then_some("ModuleConfigs can be read only by name");
+    }
+    forbidden(application, gvk).filter(|_| !gvk.is_definition())
+}
+
+pub(super) fn is_module_config(gvk: &Gvk) -> bool {
+    gvk.group == "deckhouse.io" && gvk.kind == "ModuleConfig"
 }
 
 /// Whether a kind of the group deckhouse.io is the host's. Modules share the group with it; to applications all of it is.

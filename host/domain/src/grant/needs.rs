@@ -19,11 +19,15 @@ pub struct MissingPermission {
     message: String,
     /// Has one group, kind and verb.
     permission: Permission,
+    /// The object's name. `permission` is usually for all names.
+    name: Option<String>,
+    operator_namespace: Option<String>,
 }
 
 impl MissingPermission {
     pub(super) fn new(message: String, permission: Permission) -> Self {
-        Self { reason: Code::NotGranted.as_str(), message, permission }
+        let name = permission.names.iter().flatten().next().cloned();
+        Self { reason: Code::NotGranted.as_str(), message, permission, name, operator_namespace: None }
     }
 
     /// What a rendered object lacks.
@@ -95,6 +99,24 @@ impl MissingPermission {
                 _ => format!("{source}: {wanted} is not granted"),
             },
             permission: wanted.permission(grant),
+            name: wanted.name.map(str::to_owned),
+            operator_namespace: grant.operator_namespace.clone(),
+        })
+    }
+
+    /// The line of a manifest that would cover it, if it were granted.
+    fn requested_by<'a>(&self, application: &ApplicationId, requested: &'a [Permission]) -> Option<&'a Permission> {
+        let Permission { api_groups, kinds, verbs, namespaces, cluster, .. } = &self.permission;
+        let gvk = Gvk { group: api_groups.first()?.clone(), version: String::new(), kind: kinds.first()?.clone() };
+        let place = match namespaces.iter().flatten().next().map(String::as_str) {
+            _ if *cluster => Place::Cluster,
+            Some("*") => Place::AllNamespaces,
+            namespace => Place::Namespace(namespace.unwrap_or(application.namespace())),
+        };
+        let wanted = Wanted { application, verb: *verbs.first()?, gvk: &gvk, name: self.name.as_deref(), place };
+        requested.iter().find(|line| {
+            let operator_namespace = self.operator_namespace.clone();
+            wanted.is_in(&Grant { operator_namespace, ..Grant::with(vec![Permission::clone(line)]) })
         })
     }
 
@@ -120,6 +142,20 @@ impl Grant {
 /// # Errors
 /// One denial for all of them, with the permissions to add.
 pub fn deny_missing(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
+    deny_missing_of(application, &[], missing)
+}
+
+/// Internal. The same for a package that requests these permissions. The hint says which of the missing ones only the
+/// grant lacks.
+///
+/// # Errors
+/// As [`deny_missing`].
+#[doc(hidden)]
+pub fn deny_missing_of(
+    application: &ApplicationId,
+    requested: &[Permission],
+    missing: &[MissingPermission],
+) -> Result<(), Failure> {
     let Some(first) = missing.iter().find(|it| it.reason != Code::NotGranted).or(missing.first()) else {
         return Ok(());
     };
@@ -128,16 +164,33 @@ pub fn deny_missing(application: &ApplicationId, missing: &[MissingPermission]) 
     if messages.len() > DESCRIBED_MAX {
         lines.push(format!("and {} more", messages.len() - DESCRIBED_MAX));
     }
-    let permissions = consolidate(missing.iter().map(MissingPermission::permission));
-    let explicit = match as_requested(&permissions, application.is_module()) == permissions {
-        true => "",
-        false => " (asRequested does not cover reading CRDs, or other namespaces of an application)",
-    };
-    let hint = format!(
-        "add to `permissions` in the manifest, and in the grant if it lacks asRequested{explicit}:\n{}",
-        permission_list(&permissions, "  ").trim_end()
-    );
-    Err(Failure::new(first.reason, lines.join("\n")).hint(hint))
+    Err(Failure::new(first.reason, lines.join("\n")).hint(remedy(application, requested, missing)))
+}
+
+fn remedy(application: &ApplicationId, requested: &[Permission], missing: &[MissingPermission]) -> String {
+    let (mut undeclared, mut declared) = (Vec::new(), Vec::new());
+    for one in missing {
+        match one.requested_by(application, requested) {
+            Some(line) => declared.push(line),
+            None => undeclared.push(one.permission()),
+        }
+    }
+    let advice = [
+        (undeclared, "add to `permissions` in the manifest, and in the grant if it lacks asRequested"),
+        (
+            declared,
+            "the manifest requests these and only the grant lacks them; add them to the grant, or set asRequested",
+        ),
+    ];
+    let parts = advice.into_iter().filter(|(lines, _)| !lines.is_empty()).map(|(lines, advice)| {
+        let permissions = consolidate(lines);
+        let explicit = match as_requested(&permissions, application.is_module()) == permissions {
+            true => "",
+            false => " (asRequested does not cover reading CRDs, or other namespaces of an application)",
+        };
+        format!("{advice}{explicit}:\n{}", permission_list(&permissions, "  ").trim_end())
+    });
+    Vec::from_iter(parts).join("\n")
 }
 
 /// The declared permissions that name no kind and verb of a needed one.

@@ -59,7 +59,7 @@ impl<'a> Wanted<'a> {
 
     pub(super) fn has_kind(&self, line: &Permission) -> bool {
         let reads_crds = self.verb == Verb::Watch && self.gvk.group == kinds::CRD_GROUP;
-        let wildcard = !kinds::must_be_named(self.gvk) && !reads_crds;
+        let wildcard = !kinds::must_be_named(self.gvk) && !reads_crds && !self.reads_other_settings();
         let listed =
             |list: &[String], value: &str| list.iter().any(|entry| (wildcard && entry == "*") || entry == value);
         line.verbs.contains(&self.verb)
@@ -88,12 +88,23 @@ impl<'a> Wanted<'a> {
     fn has_name(&self, grant: &Grant, line: &Permission) -> bool {
         let mut patterns = line.names.iter().flatten();
         match self.name {
-            Some(name) if self.is_host_namespace(grant) => patterns.any(|it| it == name),
+            Some(name) if self.needs_exact_name(grant) => patterns.any(|it| it == name),
             _ if line.names.is_none() => true,
             Some(name) => patterns.any(|it| matches_glob(it, name)),
             // A watch of all names needs a permission for all names.
             None => patterns.any(|it| it == "*"),
         }
+    }
+
+    fn needs_exact_name(&self, grant: &Grant) -> bool {
+        self.is_host_namespace(grant) || self.reads_other_settings()
+    }
+
+    /// Whether it reads the ModuleConfig of another module. Settings can hold credentials, so no wildcard covers that.
+    fn reads_other_settings(&self) -> bool {
+        self.verb == Verb::Watch
+            && kinds::is_module_config(self.gvk)
+            && self.name.is_some_and(|name| name != self.application.name())
     }
 
     /// Whether it is a Namespace with which the operator, or the records of all modules, would go.
@@ -116,7 +127,7 @@ impl<'a> Wanted<'a> {
             api_groups: vec![self.gvk.group.clone()],
             kinds: vec![self.gvk.kind.clone()],
             verbs: vec![self.verb],
-            names: self.name.filter(|_| self.is_host_namespace(grant)).map(|it| vec![it.to_owned()]),
+            names: self.name.filter(|_| self.needs_exact_name(grant)).map(|it| vec![it.to_owned()]),
             namespaces: namespace.map(|it| vec![it.to_owned()]),
             cluster: self.place == Place::Cluster,
         }

@@ -660,10 +660,16 @@ fn a_grant_that_lists_no_interfaces_has_those_of_the_first_contract_only() {
 }
 
 #[test]
-fn a_module_can_read_its_own_module_config_and_no_other() {
+fn a_module_reads_the_module_config_of_another_only_if_a_permission_names_it() {
     let gvk = Gvk::parse("deckhouse.io/v1alpha1", "ModuleConfig").unwrap();
     let line = serde_json::json!({"apiGroups": ["*"], "kinds": ["*"], "verbs": ["watch"], "cluster": true});
     let grant = Grant::with(vec![serde_json::from_value(line).unwrap()]);
+    let named = |names: &[&str]| {
+        let line = serde_json::json!({
+            "apiGroups": ["deckhouse.io"], "kinds": ["ModuleConfig"], "verbs": ["watch"], "names": names, "cluster": true,
+        });
+        Grant::with(vec![serde_json::from_value(line).unwrap()])
+    };
     let (module, namesake) =
         (ApplicationId::module("modules", "dns").unwrap(), ApplicationId::new("a", "dns").unwrap());
     for (id, grant, names, expected) in [
@@ -673,6 +679,11 @@ fn a_module_can_read_its_own_module_config_and_no_other() {
         (&module, &grant, vec!["other", "dns"], false),
         (&module, &grant, vec![], false),
         (&namesake, &grant, vec!["dns"], false),
+        (&module, &named(&["global", "other"]), vec!["other", "global"], true),
+        (&module, &named(&["global"]), vec!["other", "global"], false),
+        (&module, &named(&["*"]), vec!["other"], false),
+        (&module, &named(&["*"]), vec![], false),
+        (&namesake, &named(&["other"]), vec!["other"], false),
     ] {
         let read = Request::Read { gvk: &gvk, namespace: "", name: names.first().copied(), scope: Scope::Cluster };
         let owned = Vec::from_iter(names.iter().map(|it| (*it).to_owned()));

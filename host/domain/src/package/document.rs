@@ -86,6 +86,18 @@ impl Document {
         Ok(document)
     }
 
+    /// Internal. The values of all documents of a text that are not empty.
+    ///
+    /// # Errors
+    /// As [`Self::parse_lenient`].
+    #[doc(hidden)]
+    pub fn parse_all(file: &str, text: &str) -> Result<Vec<Value>, Vec<Problem>> {
+        check_size(file, text, HELM_FILE_BYTES)?;
+        let nodes = on_deep_stack(|| barbless_yaml::from_multiple(text, options()))
+            .map_err(|error| malformed(file, text, &error))?;
+        Ok(nodes.into_iter().map(|node| Self::empty(file).take(node, &mut String::new(), &mut Vec::new())).collect())
+    }
+
     fn empty(file: &str) -> Self {
         Self { file: file.to_owned(), value: Value::Null, places: BTreeMap::new() }
     }

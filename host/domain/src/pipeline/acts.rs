@@ -234,7 +234,7 @@ impl App {
             DisableAt::Bindings => self.suspension,
             DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
             DisableAt::Uninstall => Some(DeletionStep::Uninstall),
-            DisableAt::After(_) => Some(DeletionStep::AfterHooks),
+            DisableAt::After(_) | DisableAt::Gone => Some(DeletionStep::AfterHooks),
             DisableAt::Stop | DisableAt::Idle | DisableAt::Purge | DisableAt::Purged => None,
         };
         match at {
@@ -253,7 +253,11 @@ impl App {
             DisableAt::Uninstall => self.uninstall(self.disables_without_hooks()),
             DisableAt::After(index) => self
                 .stage_act(Stage::AfterDeleteHelm, index, attempt)
-                .unwrap_or(Act::Become(Task::Disable(DisableAt::Stop))),
+                .unwrap_or(Act::Become(Task::Disable(DisableAt::Gone))),
+            DisableAt::Gone if self.id.is_module() && !self.hooks_at(Stage::AfterDeleteHelm).is_empty() => {
+                Act::effect(Effect::AwaitRemoval { ticket: self.ticket() })
+            }
+            DisableAt::Gone => Act::Become(Task::Disable(DisableAt::Stop)),
             DisableAt::Stop if self.bindings => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
             DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
             DisableAt::Idle => Act::Become(Task::Disable(DisableAt::Purge)),

@@ -107,7 +107,7 @@ impl App {
                 DisableAt::Before(index) => DisableAt::Before(index + 1),
                 DisableAt::Uninstall => DisableAt::After(0),
                 DisableAt::After(index) => DisableAt::After(index + 1),
-                DisableAt::Stop | DisableAt::Idle => DisableAt::Stop,
+                DisableAt::Gone | DisableAt::Stop | DisableAt::Idle => DisableAt::Stop,
                 DisableAt::Purge | DisableAt::Purged => DisableAt::Purged,
             })),
             (Task::Remove { step, at }, _) => self.remove_answered(step, at),
@@ -352,7 +352,8 @@ impl App {
             Task::Enable(EnableAt::Startup(_)) => Task::Enable(EnableAt::Startup(0)),
             Task::Run { .. } => Task::Run { at: RunAt::Before(0), applies: 0, changed: false },
             Task::Disable(DisableAt::Before(_)) => Task::Disable(DisableAt::Before(0)),
-            Task::Disable(DisableAt::After(_)) => Task::Disable(DisableAt::After(0)),
+            // The hooks get another chance to remove what holds the objects.
+            Task::Disable(DisableAt::After(_) | DisableAt::Gone) => Task::Disable(DisableAt::After(0)),
             Task::Remove { step, at: RemoveAt::Act(_) } => Task::Remove { step: *step, at: RemoveAt::Act(0) },
             other => other.clone(),
         };

@@ -185,6 +185,8 @@ pub enum DisableAt {
     Uninstall,
     /// afterDeleteHelm hooks, by index.
     After(usize),
+    /// The objects of a module with such hooks are waited for.
+    Gone,
     /// Bindings stop.
     Stop,
     /// Hooks end.

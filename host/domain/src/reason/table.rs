@@ -480,6 +480,8 @@ reasons! {
         DiscoveryFailed(Failed, "A template mentions an API group whose discovery is failing.")
             .fix("Check the APIService of that group."),
         ManifestInvalid(Failed, "The rendered text is not YAML, or not a Kubernetes object."),
+        ScalingForbidden(Failed, "`spec.resourceRequests` sets replicas that an annotation in the templates forbids.")
+            .fix("Change or remove `replicas` in that request."),
         SchemaChecksExceeded(Failed,
             "Validating the values against `values.schema.json` would take more checks than the limit."),
         TemplateCollectionExceeded(Failed, "A list or map in a template has more items than the limit."),

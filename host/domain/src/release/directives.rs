@@ -19,6 +19,8 @@ use crate::operation::Propagation;
 /// Annotation of an author who leaves fields to whoever changed them: paths, separated by commas.
 pub const YIELD_ANNOTATION: &str = "packages.deckhouse.io/yield-fields";
 
+/// The label of a Secret with one-time credentials, which users may change. Its value does not matter.
+const INITIAL_SECRET: &str = "packages.deckhouse.io/initial-secret";
 const RESOURCE_POLICY: [&str; 2] = ["helm.sh/resource-policy", "werf.io/resource-policy"];
 const WEIGHT: &str = "werf.io/weight";
 const DEPLOY_DEPENDENCY: &str = "werf.io/deploy-dependency-";
@@ -252,6 +254,10 @@ impl Directives {
             if let Err((why, hint)) = directives.take(name, text.trim()) {
                 bad.push(BadAnnotation { name: name.clone(), why, hint: hint.to_owned() });
             }
+        }
+        let is_initial = object["kind"] == "Secret" && object["metadata"]["labels"].get(INITIAL_SECRET).is_some();
+        if is_initial && !directives.resource_policies.contains(&ResourcePolicy::SkipUpdate) {
+            directives.resource_policies.extend([ResourcePolicy::SkipUpdate]);
         }
         let namespaces = annotations.into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
         for (name, value) in namespaces.filter(|(_, value)| !value.is_empty()) {

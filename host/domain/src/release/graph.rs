@@ -146,6 +146,11 @@ impl Graph {
         Self { skips_waiting, ..Self::default() }
     }
 
+    /// Whether the removals that are added from now on end as soon as their deletions are accepted.
+    pub(super) fn skip_waiting(&mut self, skips_waiting: bool) {
+        self.skips_waiting = skips_waiting;
+    }
+
     fn set_blocking(&mut self, step: StepId, blocking: bool) {
         if let Some(step) = self.steps.get_mut(step.index()) {
             step.blocking = blocking;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::adoption::PinnedAnnotation;
+use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
 use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
@@ -73,6 +74,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_hooks: Option<Vec<String>>,
+    /// Internal. Whether the objects of its hooks get Deckhouse's name prefix.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub hook_object_names: ObjectNames,
     /// Internal. The values beneath the settings, for `helm upgrade --reuse-values`. They are stored where Helm stores the
     /// defaults of a chart. They are not signed, and no render reads them.
     #[doc(hidden)]
@@ -110,6 +115,7 @@ impl ReleaseIdentity {
             claim_templates: BTreeSet::new(),
             has_helm_marks: false,
             package_hooks: None,
+            hook_object_names: ObjectNames::Undecided,
             chart_values: Map::new(),
             is_standalone: false,
             uninstall_needs_package: false,
@@ -141,8 +147,8 @@ impl ReleaseIdentity {
     #[doc(hidden)]
     #[must_use]
     pub fn continuing(self, standalone: Self) -> Self {
-        let Self { name, ecdsa_certificates, generated_values, secret_settings, .. } = standalone;
-        Self { name, ecdsa_certificates, generated_values, secret_settings, ..self }
+        let Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, .. } = standalone;
+        Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, ..self }
     }
 }
 

@@ -63,6 +63,19 @@ pub(super) fn kept_and_going<'a: 'n, 'n>(
 /// these hooks are in.
 #[must_use]
 pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
+    plan(input, true)
+}
+
+/// Internal. The same plan, but it ends once the deletions are accepted: an afterDeleteHelm hook may have to remove
+/// finalizers. Custom resources are still waited for if the release has a workload, which may be their controller.
+#[doc(hidden)]
+#[must_use]
+pub fn plan_removal_without_waiting(input: &RemovalInput<'_>) -> Plan {
+    plan(input, false)
+}
+
+fn plan(input: &RemovalInput<'_>, waits: bool) -> Plan {
+    const CUSTOM_RESOURCES: u8 = 1;
     let mut parts: BTreeMap<u8, Vec<&InventoryItem>> = BTreeMap::new();
     let hooks = if input.skip_hooks { BTreeMap::new() } else { input.hooks.clone() };
     let of = |event: HookEvent| hooks.get(&event).map_or(&[] as &[HelmHook], Vec::as_slice);
@@ -74,9 +87,9 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
         let gvk = &item.target.gvk;
         let part = match Part::of(gvk, input.defined.contains(&(gvk.group.clone(), gvk.kind.clone()))) {
             Part::Admission => 0,
-            Part::Custom => 1,
+            Part::Custom => CUSTOM_RESOURCES,
             // A custom resource whose definition is not in the release: an operator elsewhere looks after it.
-            Part::Workloads if !order::is_known(&gvk.kind) => 1,
+            Part::Workloads if !order::is_known(&gvk.kind) => CUSTOM_RESOURCES,
             Part::Workloads => 2,
             Part::Definitions => 3,
             Part::Foundation => 4,
@@ -86,12 +99,15 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
     let mut graph = Graph::default();
     let mut gate = graph.hooks(HookEvent::PreDelete, of(HookEvent::PreDelete), Vec::new());
     let mut prune = Vec::new();
-    for mut items in parts.into_values() {
+    let has_workload = parts.values().flatten().any(|it| it.target.gvk.group == "apps");
+    for (part, mut items) in parts {
+        graph.skip_waiting(!(waits || (part == CUSTOM_RESOURCES && has_workload)));
         sort_for_removal(&mut items);
         gate = graph.removals(&items, DeleteCause::Removed, gate);
         prune.extend(items.iter().map(|item| item.target.clone()));
     }
     gate = graph.hooks(HookEvent::PostDelete, of(HookEvent::PostDelete), gate);
+    graph.skip_waiting(!waits);
     graph.removals(&last, DeleteCause::Removed, gate);
     prune.extend(last.iter().map(|item| item.target.clone()));
     let notes = std::mem::take(&mut graph.notes);
@@ -104,7 +120,7 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
                 .iter()
                 .map(|item| InventoryItem { delete_dependencies: Vec::new(), ..item.clone() })
                 .collect();
-            let mut plan = plan_removal(&RemovalInput { inventory: &free, ..input.clone() });
+            let mut plan = plan(&RemovalInput { inventory: &free, ..input.clone() }, waits);
             plan.notes.push("the delete dependencies of the release form a cycle and are ignored".to_owned());
             return plan;
         }

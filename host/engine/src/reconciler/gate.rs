@@ -107,7 +107,7 @@ impl Proposal {
 }
 
 async fn record(gate: &Gate, authorization: &Authorization) -> Result<(), Failure> {
-    permissions::require(&gate.env, &authorization.granted)?;
+    permissions::grant_on_demand(&gate.env, &authorization.granted);
     locked(&gate.exemptions).merge(&authorization.exemptions);
     policy::warn(gate, authorization.warning.clone()).await;
     Ok(())
@@ -176,7 +176,7 @@ pub(crate) async fn propose(
     missing: Vec<MissingPermission>,
 ) -> Result<Proposal, Failure> {
     // The grant comes first: nothing is read for an object that the package may not write.
-    let plan = permissions::checked_plan(&gate.env, &origin.grant, input, options, missing.clone()).await?;
+    let plan = permissions::checked_plan(&gate.env, &origin, input, options, missing.clone()).await?;
     let violations = Box::pin(policy::violations_of_plan(&gate.env, &origin.grant, &plan)).await?;
     Ok(Proposal { plan: Arc::new(plan), origin, findings: PlanFindings { missing, violations } })
 }

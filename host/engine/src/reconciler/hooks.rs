@@ -6,9 +6,10 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::HookWriter;
+use barbless_cluster::{Cluster, HookWriter};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
+use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::Trigger;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
@@ -21,7 +22,7 @@ use tokio::time::Instant;
 use self::external::Granted;
 use super::bindings::Bindings;
 use super::environment::stop::Stop;
-use super::environment::{Environment, denied};
+use super::environment::{Environment, denied, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
 use super::package::values::{check_values, commit_values};
@@ -30,7 +31,9 @@ use crate::progress::Notice;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
+pub(crate) mod denial;
 pub(crate) mod external;
+mod foreground;
 pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
@@ -72,6 +75,11 @@ pub(crate) async fn run(
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
     let (results, verdict) = settle(runner, &package, hook, &outcome, stop).await;
+    let denied_reads = std::mem::take(&mut *locked(&responder.denied_reads));
+    let verdict = match verdict {
+        Err(refusal) => Err(Box::pin(refusal.completed(runner, &package, hook, &outcome, denied_reads, stop)).await),
+        verdict => verdict,
+    };
     let end = match &verdict {
         Err(Refusal::Output(what)) => RunEnd::BadOutput { what: what.message.clone() },
         Err(Refusal::Denied(what)) => RunEnd::Denied { what: what.message.clone() },
@@ -148,6 +156,37 @@ enum Refusal {
 }
 
 impl Refusal {
+    /// Adds all permissions that the run lacks. The check of its operations ends at the first.
+    async fn completed(
+        self,
+        runner: &HookRunner,
+        package: &LoadedPackage,
+        hook: &str,
+        outcome: &RunOutcome,
+        denied_reads: Vec<MissingPermission>,
+        stop: &Stop,
+    ) -> Self {
+        let is_denied = matches!(&self, Self::Denied(failure) if failure.reason == Code::NotGranted);
+        if !is_denied && !matches!(self, Self::Run(_)) {
+            return self;
+        }
+        let operations = Vec::from_iter(outcome.effects(hook).operations.into_iter().cloned());
+        let until = Until::from_now(stop);
+        let all = tokio::select! {
+            all = denial::of_run(&runner.env, package, hook, &operations, denied_reads) => all,
+            _ = until.reached() => None,
+        };
+        match (self, all) {
+            (Self::Denied(_), Some(all)) => Self::Denied(all),
+            (Self::Run(failure), Some(all)) => {
+                let denied = format!("the run lacks permissions: {}", all.hint.unwrap_or_default());
+                let hint = Vec::from_iter(failure.hint.iter().cloned().chain([denied])).join("; ");
+                Self::Run(failure.hint(hint))
+            }
+            (refusal, _) => refusal,
+        }
+    }
+
     /// Of a run whose operations were not all carried out.
     fn unsettled(hook: &str, why: &Interruption, results: &[(Operation, OperationResult)]) -> Self {
         match why {
@@ -231,6 +270,7 @@ async fn settle(
     let executor = OperationExecutor {
         writer: policy::hook_writer(&runner.gate, package.origin()),
         jq: JqPatches::new(&runner.packages),
+        waits_on: package.follows_addon_operator(hook).then_some(&runner.env.cluster),
     };
     let (results, interruption) =
         carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
@@ -262,20 +302,14 @@ pub(crate) async fn check(
     package: &LoadedPackage,
     operation: &Operation,
 ) -> Result<Operation, Failure> {
-    let scope = match env.cluster.resolve(&operation.target.gvk).await {
-        Ok(resource) => resource.scope,
-        // The scope is unknown, so a permission for either will do.
-        Err(barbless_cluster::Error::KindNotServed { .. }) if operation.tolerates_missing_object() => {
-            let request = Request::Operate { operation, scope: Scope::Cluster };
-            match grant::allows(&env.id, &package.grant, request).into_result() {
-                Ok(()) => Scope::Cluster,
-                Err(_) => Scope::Namespaced,
-            }
-        }
+    let scope = match denial::scope_of(env, package, operation).await {
+        Ok(scope) => scope,
         // A kind that the cluster does not serve is refused by its name, after the grant had its say.
         Err(error) => {
             let request = Request::Operate { operation, scope: Scope::Namespaced };
-            grant::allows(&env.id, &package.grant, request).into_result().map_err(denied)?;
+            if env.purpose().is_none() {
+                grant::allows(&env.id, &package.grant, request).into_result().map_err(denied)?;
+            }
             return Err(Failure::new(error.reason(), format!("{operation}: {}", error.chain())));
         }
     };
@@ -333,11 +367,19 @@ trait Perform: Sync {
 struct OperationExecutor<'a> {
     writer: HookWriter,
     jq: JqPatches<'a>,
+    /// Set if foreground deletions are waited for.
+    waits_on: Option<&'a Cluster>,
 }
 
 impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
-        Box::pin(self.writer.apply(operation, &self.jq))
+        Box::pin(async move {
+            let result = self.writer.apply(operation, &self.jq).await;
+            if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {
+                foreground::wait_until_gone(cluster, operation).await;
+            }
+            result
+        })
     }
 }
 
@@ -435,7 +477,8 @@ pub(crate) fn record(
         Inputs { input: Arc::clone(input), package: Arc::clone(&package.package), component: component.path.clone() };
     env.services.metrics.ran(&record);
     let limits = env.services.sandbox.overrides().clone();
-    let (record, kept) = env.services.runs.add_with(record, Some(inputs), Circumstances { limits, exchanges });
+    let circumstances = Circumstances { limits, exchanges, process_options: component.prepared.process_options() };
+    let (record, kept) = env.services.runs.add_with(record, Some(inputs), circumstances);
     if let Err(error) = kept {
         tracing::warn!(application = %env.id, error = crate::report::chain(&error), "a run record is lost");
     }

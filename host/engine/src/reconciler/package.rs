@@ -13,6 +13,7 @@ use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_helm_values;
+use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::values::{Computed, Patches, Values, digest};
 use barbless_sandbox::Prepared;
 use serde_json::Value;
@@ -25,9 +26,11 @@ use super::gate::{Gate, PlanOrigin};
 
 pub(crate) mod jq;
 pub(crate) mod load;
+mod process_options;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod values;
+pub(crate) mod watch_permissions;
 
 /// The active package, the one that may replace it, and the values.
 pub(crate) struct Packages {
@@ -152,6 +155,8 @@ pub(crate) struct LoadedPackage {
     pub(crate) filters: Filters,
     /// Effective settings with which this version was deployed before it was loaded.
     pub(crate) deployed_settings: Option<Value>,
+    /// How its release reads the names in the operations of hooks.
+    pub(crate) object_names: ObjectNames,
     pub(crate) _loan: Loan,
 }
 
@@ -172,6 +177,11 @@ impl LoadedPackage {
         self.components
             .get(hook)
             .ok_or_else(|| Code::InternalError.failure(format!("no component has a hook '{hook}'")))
+    }
+
+    /// Whether a hook can hide settings in the values, and waits for its foreground deletions.
+    pub(crate) fn follows_addon_operator(&self, hook: &str) -> bool {
+        self.components.get(hook).is_some_and(|it| it.prepared.component().follows_addon_operator())
     }
 
     /// The hook of this name.

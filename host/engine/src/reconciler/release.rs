@@ -24,6 +24,7 @@ mod generated;
 mod manifests;
 pub(crate) mod planning;
 mod progress;
+pub(crate) mod remaining;
 pub(crate) mod removal;
 pub(crate) mod rollback;
 mod standalone;
@@ -52,6 +53,8 @@ pub(crate) struct ReleaseCache {
     awaits_records: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
+    /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.
+    remaining: Vec<barbless_domain::identity::ObjectRef>,
 }
 
 impl Release {

@@ -58,6 +58,9 @@ fn endpoint(env: &Environment) -> Result<Endpoint, Failure> {
 pub(crate) async fn register(webhooks: &Webhooks) -> Result<(), Failure> {
     let package = webhooks.runner.packages.current()?;
     let mut refusal = None;
+    if webhooks.env.purpose().is_some() {
+        require_permissions(webhooks).await?;
+    }
     for kind in ADMISSION {
         let mut admitted = Vec::new();
         for hook in &package.hooks {
@@ -84,7 +87,11 @@ pub(crate) async fn register(webhooks: &Webhooks) -> Result<(), Failure> {
             registrar.configure(webhooks.env.id.name(), kind, configuration).await.map_err(cluster_failure)?;
         }
     }
-    refusal.map_or(Ok(()), Err)
+    let Some(refusal) = refusal else { return Ok(()) };
+    // The hint covers all webhooks, and not only the first that was refused.
+    let all = require_permissions(webhooks).await.err();
+    let hint = all.filter(|it| it.reason == Code::NotGranted && it.reason == refusal.reason).and_then(|it| it.hint);
+    Err(Failure { hint: hint.or(refusal.hint), ..refusal })
 }
 
 /// Removes the module's webhook configurations. It needs no package.
@@ -108,7 +115,7 @@ pub(crate) async fn require_permissions(webhooks: &Webhooks) -> Result<Vec<Strin
             }
         }
     }
-    permissions::require(&webhooks.env, &missing).map(|()| unknown)
+    permissions::require(&webhooks.env, &package.requested, &missing).map(|()| unknown)
 }
 
 /// What a webhook gets of a resource, or why nothing. The outer error says that this is not known.
@@ -126,7 +133,8 @@ async fn interception(
     }
     Ok(match found {
         Some((gvk, scope)) => {
-            Interception::of(&webhooks.env.id, &package.grant, kind, &gvk, plural, scope).map_err(denied)
+            let grant = permissions::with_granted(&webhooks.env, &package.grant);
+            Interception::of(&webhooks.env.id, &grant, kind, &gvk, plural, scope).map_err(denied)
         }
         None => Err(Code::KindNotServed
             .failure(format!("the cluster has no resource {plural} in group {group:?}"))

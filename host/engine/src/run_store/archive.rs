@@ -104,6 +104,10 @@ impl Archive {
         self.optional(record, disk::LIMITS)
     }
 
+    pub(super) fn process_options(&self, record: &RunRecord) -> Result<barbless_sandbox::ProcessOptions, RunsError> {
+        self.optional(record, disk::PROCESS_OPTIONS)
+    }
+
     /// The requests of a run, with their responses.
     ///
     /// # Errors

@@ -29,6 +29,8 @@ const DOCUMENTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("docume
 pub(super) const LIMITS: &str = "limits ";
 /// Prefix of the name of a document with requests and responses. A run without requests has none.
 pub(super) const EXCHANGES: &str = "exchanges ";
+/// Prefix of the name of a document with the options of `process-hooks`. A run with the defaults has none.
+pub(super) const PROCESS_OPTIONS: &str = "process-options ";
 /// Memory for pages of the file; the library takes 1 GiB unless told.
 const CACHE_BYTES: usize = 16 * 1024 * 1024;
 
@@ -221,7 +223,11 @@ impl Uses {
         if let Some(component) = inputs.package.component(&inputs.component) {
             add(component_name(&new.component), &mut || pack(|into| into.write_all(component)).map(Some))?;
         }
-        let Circumstances { limits, exchanges } = &new.circumstances;
+        let Circumstances { limits, exchanges, process_options } = &new.circumstances;
+        if *process_options != barbless_sandbox::ProcessOptions::default() {
+            let name = format!("{PROCESS_OPTIONS}{}", hex::encode(Sum::of(process_options).digest));
+            add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, process_options)?)).map(Some))?;
+        }
         if !limits.is_empty() {
             let name = format!("{LIMITS}{}", hex::encode(Sum::of(limits).digest));
             add(name, &mut || pack(|into| Ok(serde_json::to_writer(into, limits)?)).map(Some))?;

@@ -21,6 +21,8 @@ pub struct Recording {
     pub record: RunRecord,
     pub limits: LimitOverrides,
     pub exchanges: Vec<Exchange>,
+    #[serde(default)]
+    pub process_options: barbless_sandbox::ProcessOptions,
     values: Arc<Value>,
     settings: Arc<Value>,
     /// Those that were in sync, by binding.
@@ -40,6 +42,7 @@ impl Recording {
         Ok(Some(Self {
             limits: archive.limits(&record)?,
             exchanges: archive.exchanges(&record)?,
+            process_options: archive.process_options(&record)?,
             component: archive.component(&record.component)?.map(|bytes| STANDARD.encode(bytes)),
             snapshots: snapshots.collect(),
             values,

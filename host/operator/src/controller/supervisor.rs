@@ -150,6 +150,7 @@ impl Supervisor {
         instance.approval_source = approval_source;
         instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
         instance.is_operator = true;
+        instance.auto_grant = self.shared.auto_grant(&seen.application.spec.package_name);
         instance.uid = Some(seen.uid.clone());
         let config = &self.shared.config;
         instance.in_operator_namespace = seen.id.namespace() == config.namespace && config.watch_namespace.is_none();

@@ -35,7 +35,13 @@ pub(super) struct Snapshot {
 
 impl Request {
     /// Fails if a snapshot is not synchronised: the protocol could show it only as empty.
-    pub(super) fn new(index: u32, hook: &HookDeclaration, input: &RunInput, memory_limit: u64) -> Result<Self, String> {
+    pub(super) fn new(
+        index: u32,
+        hook: &HookDeclaration,
+        input: &RunInput,
+        options: super::ProcessOptions,
+        memory_limit: u64,
+    ) -> Result<Self, String> {
         let mut snapshots = Vec::new();
         for (binding, state) in input.snapshots.iter().filter(|_| input.trigger != Trigger::Lifecycle(Stage::OnStartup))
         {
@@ -62,8 +68,8 @@ impl Request {
             environment: environment.into_iter().map(|(name, value)| (name.to_owned(), value.clone())).collect(),
             binding_context: Value::Array(contexts(hook, input)).to_string(),
             snapshots,
-            values: nested(&input.values, key.as_deref()),
-            config_values: nested(&input.settings, key.as_deref()),
+            values: nested(&input.values, key.as_deref(), options.has_root_values),
+            config_values: nested(&input.settings, key.as_deref(), options.has_root_values),
         })
     }
 }
@@ -87,15 +93,16 @@ fn lines<'a>(values: impl Iterator<Item = Option<&'a Value>>) -> String {
     String::from_utf8(text).unwrap_or_default()
 }
 
-/// Moves a module's own values below its key.
-fn nested(document: &Value, key: Option<&str>) -> String {
+/// Moves a module's own values below its key. With `keeps_root` they are at the root too.
+fn nested(document: &Value, key: Option<&str>, keeps_root: bool) -> String {
     let (Some(key), Some(members)) = (key, document.as_object()) else { return document.to_string() };
     let own = BTreeMap::from_iter(members.iter().filter(|(name, _)| *name != GLOBAL));
-    let own = serde_json::to_string(&own).unwrap_or_default();
-    match members.get(GLOBAL).filter(|_| key != GLOBAL) {
-        Some(global) => format!(r#"{{"{GLOBAL}":{global},{}:{own}}}"#, json!(key)),
-        None => format!("{{{}:{own}}}", json!(key)),
-    }
+    let member = |(name, value): (&String, &Value)| format!("{}:{value}", json!(name));
+    let mut parts = Vec::from_iter(members.get_key_value(GLOBAL).filter(|_| key != GLOBAL).map(member));
+    // Before the others: the TypeScript runner takes the first member of the settings for the module's key.
+    parts.push(format!("{}:{}", json!(key), serde_json::to_string(&own).unwrap_or_default()));
+    parts.extend(own.into_iter().filter(|(name, _)| keeps_root && *name != key).map(member));
+    format!("{{{}}}", parts.join(","))
 }
 
 fn contexts(hook: &HookDeclaration, input: &RunInput) -> Vec<Value> {

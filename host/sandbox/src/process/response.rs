@@ -1,14 +1,17 @@
 //! The output files of a hook. They pass through the same capabilities, and limits, as the calls of any other hook.
 
+use std::borrow::Cow;
+
 use barbless_domain::declaration::v1::printed::target_kind;
 use barbless_domain::package::document::Document;
 use barbless_domain::run::{MetricKind, RunInput};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Map, Value};
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Lift, Resource};
 
+use super::ProcessOptions;
 use crate::contract::barbless::hooks::patch_collector::{
     HostPatchCollector as _, ObjectRef, Options, Propagation, Subresource,
 };
@@ -44,6 +47,8 @@ struct Operation {
     #[serde(alias = "ignoreMissingObjects")]
     ignore_missing_object: bool,
     ignore_hook_error: bool,
+    /// Set for the PatchCollector of module-sdk's application hooks.
+    prefix_name: bool,
 }
 
 #[derive(Deserialize)]
@@ -101,9 +106,27 @@ fn for_each<T: DeserializeOwned>(what: &str, text: &str, mut each: impl FnMut(T)
     Ok(())
 }
 
+/// shell-operator reads operations as YAML documents if they are not JSON.
+fn operations_as_json(text: &str) -> Result<Cow<'_, str>> {
+    if serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>().all(|it| it.is_ok()) {
+        return Ok(text.into());
+    }
+    match Document::parse_all("", text) {
+        Ok(documents) => Ok(documents.iter().map(|it| format!("{it}\n")).collect()),
+        Err(problems) => {
+            // The parser's message can quote the text, which may be secret.
+            let line = problems.first().and_then(|it| it.line).map(|line| format!(" (line {line})"));
+            bad(format!("the operations are not valid JSON, nor YAML of at most 5 MiB{}", line.unwrap_or_default()))
+        }
+    }
+}
+
 impl Response {
-    pub(super) fn collect(&self, state: &mut State, input: &RunInput) -> Result<()> {
-        for_each("operations", &self.operations, |it: Operation| it.collect(state))?;
+    pub(super) fn collect(&self, state: &mut State, input: &RunInput, options: ProcessOptions) -> Result<()> {
+        let has_prefix = !input.instance.is_module && !options.keeps_object_names;
+        let name_prefix = if has_prefix { format!("d8a-{}-", input.instance.name) } else { String::new() };
+        let operations = operations_as_json(&self.operations)?;
+        for_each("operations", &operations, |it: Operation| it.prefixed(&name_prefix).collect(state))?;
         if self.error.is_some() {
             return Ok(());
         }
@@ -111,13 +134,27 @@ impl Response {
             bad(format!("it changes the setting {}, but settings belong to the user: set a value instead", it.path))
         })?;
         let prefix = super::values_key(input).map(|key| format!("/{key}")).unwrap_or_default();
-        for_each("values patches", &self.values, |it: ValuesPatch| it.collect(state, &prefix))?;
+        for_each("values patches", &self.values, |it: ValuesPatch| {
+            it.collect(state, &prefix, options.has_root_values)
+        })?;
         for_each("metrics", &self.metrics, |it: Metric| it.collect(state))?;
         for_each("webhook responses", &self.review, |it: Review| it.collect(state))
     }
 }
 
 impl Operation {
+    /// Puts the prefix before the name, unless it is there already. Deckhouse does that for applications.
+    fn prefixed(mut self, prefix: &str) -> Self {
+        let name = match self.content.pointer_mut("/metadata/name") {
+            Some(Value::String(name)) if self.name.is_empty() => name,
+            _ => &mut self.name,
+        };
+        if self.prefix_name && !name.is_empty() && !name.starts_with(prefix) {
+            name.insert_str(0, prefix);
+        }
+        self
+    }
+
     fn collect(self, state: &mut State) -> Result<()> {
         let Self { operation, content, ignore_missing_object, .. } = self;
         let subresource = match self.subresource.unwrap_or_default().trim_start_matches('/') {
@@ -160,9 +197,10 @@ impl Operation {
 }
 
 impl ValuesPatch {
-    fn collect(self, state: &mut State, prefix: &str) -> Result<()> {
+    fn collect(self, state: &mut State, prefix: &str, has_root_values: bool) -> Result<()> {
         let Self { op, path, mut value } = self;
-        let Some(mut pointer) = path.strip_prefix(prefix).filter(|it| it.is_empty() || it.starts_with('/')) else {
+        let nested = path.strip_prefix(prefix).filter(|it| it.is_empty() || it.starts_with('/'));
+        let Some(mut pointer) = nested.or(has_root_values.then_some(path.as_str())) else {
             return bad(format!("it changes the value {path}, but a module can change only those below {prefix}"));
         };
         // `add` inserts into an array, where `set` would replace an element.

@@ -1,11 +1,13 @@
 //! `barbless dev` of a platform: a whole operator and a Kubernetes API in this process.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use barbless_cluster::Cluster;
 use barbless_domain::configuration::KIND;
+use barbless_domain::grant::needs::as_requested;
+use barbless_domain::package::{Manifest, PackageType};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::platform;
@@ -19,6 +21,7 @@ use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
 
+use super::permissions::ManifestWriter;
 use crate::cli::{Connection, Dev, Output};
 use crate::commands::{debug, web};
 use crate::local_cluster;
@@ -53,7 +56,10 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     )?
     .announce();
     // What costs nothing is checked before hooks are built.
-    config(args, &local, &http_grant, scratch.path())?;
+    // A manifest that cannot be read is reported when its package is loaded.
+    let manifests = folders.iter().filter_map(|it| Some((it.clone(), crate::local_package::manifest(it).ok()?)));
+    let manifests = Vec::from_iter(manifests);
+    config(args, &local, &http_grant, &manifests, scratch.path())?;
     for folder in folders {
         super::hooks::build(args, &folder, &ui)?;
     }
@@ -64,7 +70,12 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     Box::pin(prepare(&Cluster::new(client.clone()), &args.namespace)).await?;
     let sandbox = setup::development_sandbox(super::cache(args))?.with_overrides(args.limits.overrides());
     let operator =
-        Box::pin(Operator::start(client, sandbox, config(args, &local, &http_grant, scratch.path())?)).await?;
+        Box::pin(Operator::start(client, sandbox, config(args, &local, &http_grant, &manifests, scratch.path())?))
+            .await?;
+    let writer = ManifestWriter::new(manifests);
+    if args.write_permissions {
+        operator.shared().grant_on_demand(writer.sink());
+    }
     ui.heading(&format!("platform {}", args.package.display()));
     ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
     let mut web = None;
@@ -95,6 +106,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
         false => Ok(barbless_domain::leftovers::Leftovers::default()),
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
+    let result = result.and_then(|leftovers| writer.result().map(|()| leftovers));
     let exit = if args.once { summary::conclude(&session, &result, begun) } else { result.map(|_| Exit::Ok) };
     drop((web, session));
     server.shutdown().await;
@@ -117,10 +129,24 @@ fn script(args: &Dev) -> Result<Script, Report> {
 
 /// An operator with its defaults, whatever the environment says to others, that grants what is requested and only
 /// reports violations of the policy.
-fn config(args: &Dev, platform: &Platform, http_grant: &Map<String, Value>, scratch: &Path) -> Result<Config, Report> {
+fn config(
+    args: &Dev,
+    platform: &Platform,
+    http_grant: &Map<String, Value>,
+    manifests: &[(PathBuf, Manifest)],
+    scratch: &Path,
+) -> Result<Config, Report> {
     let file = scratch.join("configuration.yaml");
-    let mut grants = ["modules", "packages"]
-        .map(|key| json!({key: ["*"], "asRequested": true, "extraInterfaces": ["cluster", "http"]}));
+    let grant =
+        |key: &str, name: &str| json!({key: [name], "asRequested": true, "extraInterfaces": ["cluster", "http"]});
+    // asRequested does not cover every permission.
+    let explicit = manifests.iter().filter_map(|(_, Manifest { package_type, name, permissions, .. })| {
+        let is_module = *package_type == PackageType::Module;
+        let mut explicit = grant(if is_module { "modules" } else { "packages" }, name);
+        explicit["permissions"] = json!(permissions);
+        (as_requested(permissions, is_module) != *permissions).then_some(explicit)
+    });
+    let mut grants = Vec::from_iter(explicit.chain([grant("modules", "*"), grant("packages", "*")]));
     grants.iter_mut().filter_map(Value::as_object_mut).for_each(|it| it.extend(http_grant.clone()));
     let version = platform.deckhouse_version.as_ref().map_or_else(|| "dev".to_owned(), ToString::to_string);
     let platform = json!({"version": version, "modules": platform.modules, "values": platform.values});

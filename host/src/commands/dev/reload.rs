@@ -105,7 +105,7 @@ pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watc
     session.handle.stop();
     let _ = tokio::time::timeout(LAST_WORD, session.handle.ended()).await;
     (session.handle, session.observer) =
-        reconcile(args, &session.services, &session.id, &manifest, grants, &session.dev_grant);
+        reconcile(args, &session.services, &session.id, &manifest, grants, &session.dev_grant, session.writer.as_ref());
     session.handles.send_replace(session.handle.clone());
     session.manifest = manifest;
     Ok(())

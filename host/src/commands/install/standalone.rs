@@ -45,7 +45,7 @@ pub(super) fn grants(file: Option<&Path>, level: Option<PodSecurityLevel>) -> Re
 
 /// There are no modules without an operator.
 async fn platform(session: &Session) -> Result<LocalPlatform, Report> {
-    Ok(LocalPlatform::complete(Some(Platform::default()), &[], &ask(session, session.cluster.version()).await?))
+    Ok(LocalPlatform::complete(Some(Platform::default()), true, &[], &ask(session, session.cluster.version()).await?))
 }
 
 /// Names the flag for a failure whose own hint is about an Application or the operator's configuration.

@@ -22,7 +22,7 @@ pub(super) fn block(permissions: &[Permission]) -> String {
 }
 
 /// Adds the missing permissions to the manifest in a folder.
-pub(super) fn add(folder: &Path, declared: &[Permission], missing: &[Permission]) -> Result<(), Report> {
+pub(crate) fn add(folder: &Path, declared: &[Permission], missing: &[Permission]) -> Result<(), Report> {
     let failed = |path: &Path, why: &str| {
         Report::new(Code::ManifestUnwritable.as_str(), why)
             .at(path.display().to_string())

@@ -70,7 +70,12 @@ pub(super) async fn prepare(
                 Report { message, ..report }
                     .hint("this needs the RBAC verb `reveal` on modules/inspect; or pass --platform")
             })?;
-        LocalPlatform::complete(Some(local_platform::parse("the operator".as_ref(), &section)?), &[], kube_version)
+        LocalPlatform::complete(
+            Some(local_platform::parse("the operator".as_ref(), &section)?),
+            true,
+            &[],
+            kube_version,
+        )
     } else {
         let mut local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), kube_version)?;
         let defaults = Provided { values: local_platform::global_defaults(&args.package)?, ..Provided::default() };

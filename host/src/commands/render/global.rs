@@ -21,11 +21,14 @@ pub(super) fn platform(args: &Render, package: &Package, given: Value, kube_vers
     let given = Provided { modules: modules.collect(), values: Arc::new(given) };
     let mut described = local_platform::described(&args.package, args.platform.as_deref())?;
     // Values that name images are complete, as Helm would need them: nothing is assumed beside them.
-    if given.values.get("modulesImages").is_some() {
+    let names_images = given.values.get("modulesImages").is_some();
+    let has_all_values = names_images || local_platform::is_operator_configuration(args.platform.as_deref());
+    if names_images {
         described = Some(given.onto(&described.unwrap_or_default()));
     }
     let is_assumed = described.is_none();
-    let mut platform = LocalPlatform::complete(described, &[(&args.package, package)], kube_version).announce();
+    let mut platform =
+        LocalPlatform::complete(described, has_all_values, &[(&args.package, package)], kube_version).announce();
     if is_assumed && given.values.get("enabledModules").is_some() {
         platform.modules.clear();
     }

@@ -70,3 +70,16 @@ fn release_records_of_another_namespace_stay_hidden() {
     let mounting = json!({"metadata": {"namespace": "db"}, "spec": {"volumes": [{"secret": {"secretName": record}}]}});
     assert_eq!(allows_rendered(&app(), &grant, &pod, &mounting).into_result().unwrap_err().reason, "HostObject");
 }
+
+#[test]
+fn a_denial_tells_what_the_manifest_lacks_from_what_only_the_grant_lacks() {
+    let line = "{apiGroups: [rbac.authorization.k8s.io], kinds: [Role], verbs: [apply], names: [x]}";
+    let targets = [rbac("Role", "shop"), rbac("RoleBinding", "shop")];
+    let missing = targets.iter().filter_map(|it| MissingPermission::of_rendered(&app(), &Grant::none(), it, "a.yaml"));
+    let missing = Vec::from_iter(missing);
+    let hint = |line: &str| deny_missing_of(&app(), &parsed(&format!("[{line}]")), &missing).unwrap_err().hint.unwrap();
+    let both = hint(line);
+    let (manifest, grant) = both.split_once("only the grant lacks").unwrap();
+    assert!(manifest.contains("kinds: [RoleBinding]") && grant.ends_with(line), "{both}");
+    assert!(!hint(&line.replace("[x]", "[other]")).contains("only the grant"));
+}

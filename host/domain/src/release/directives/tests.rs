@@ -137,3 +137,12 @@ fn secrets_are_sensitive_unless_their_author_says_otherwise() {
     let map = json!({"kind": "ConfigMap"});
     assert!(!Directives::of(&map).is_sensitive(&map));
 }
+
+#[test]
+fn a_secret_with_initial_credentials_is_never_updated() {
+    let skips = |kind: &str| {
+        let object = serde_json::json!({"kind": kind, "metadata": {"labels": {INITIAL_SECRET: ""}}});
+        Directives::of(&object).resource_policies.contains(&ResourcePolicy::SkipUpdate)
+    };
+    assert_eq!([skips("Secret"), skips("ConfigMap")], [true, false]);
+}

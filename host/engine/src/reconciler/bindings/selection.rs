@@ -14,7 +14,8 @@ use serde_json::Value;
 
 use super::{Trouble, not_synchronised};
 use crate::reconciler::environment::Environment;
-use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::gate::permissions;
+use crate::reconciler::package::{LoadedPackage, watch_permissions};
 
 /// What a binding watches. The grant has allowed it.
 pub(crate) struct Selection {
@@ -53,7 +54,8 @@ impl Selection {
             Err(_) => Scope::Namespaced,
         };
         // When the package was loaded the kind may not have been served yet, so the grant is asked again.
-        allows_watch(env, package, &hook.name, binding, &gvk, scope)?;
+        let missing = watch_permissions::missing(env, package, &hook.name, binding, &gvk, scope)?;
+        permissions::require(env, &package.requested, &missing)?;
         let namespaces = match scope {
             Scope::Cluster => Vec::new(),
             Scope::Namespaced if id.is_module() => binding.namespace_names.clone(),
@@ -92,21 +94,6 @@ impl Selection {
     fn has(&self, env: &Environment, object: &Value) -> bool {
         let namespace = &object["metadata"]["namespace"];
         (self.namespaces.is_empty() || self.namespaces.iter().any(|name| namespace == name))
-            && grant::sees(&env.id, &self.package.grant, &self.spec.gvk, object)
+            && grant::sees(&env.id, &permissions::with_granted(env, &self.package.grant), &self.spec.gvk, object)
     }
-}
-
-/// Asks the grant for a kubernetes binding.
-fn allows_watch(
-    env: &Environment,
-    package: &LoadedPackage,
-    hook: &str,
-    binding: &KubernetesBinding,
-    gvk: &Gvk,
-    scope: Scope,
-) -> Result<(), Failure> {
-    grant::allows_binding(&env.id, &package.grant, binding, gvk, scope).into_result().map_err(|denial| {
-        let message = format!("hook '{hook}', binding '{}': {}: {}", binding.name, denial.what, denial.why);
-        Failure::new(&denial.reason, message).hint(denial.hint)
-    })
 }

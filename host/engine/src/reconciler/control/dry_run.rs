@@ -248,6 +248,7 @@ impl DryRunPerformer {
             Effect::PersistDeletion { .. }
             | Effect::Uninstall { .. }
             | Effect::StopBindings { .. }
+            | Effect::AwaitRemoval { .. }
             | Effect::Purge { .. }
             | Effect::Undeploy { .. }
             | Effect::RemoveFinalizer { .. } => Answer::Done,

@@ -19,7 +19,7 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::release::{apply, crds, drift, planning, removal, rollback, terminating};
+use crate::reconciler::release::{apply, crds, drift, planning, remaining, removal, rollback, terminating};
 use crate::reconciler::{bindings, hooks, webhooks};
 
 pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
@@ -88,6 +88,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::Uninstall { skip_hooks, .. } => {
             Box::pin(removal::uninstall(release, intent, skip_hooks, token).map(done))
         }
+        Effect::AwaitRemoval { .. } => Box::pin(remaining::wait(release, intent, token).map(done)),
         Effect::Purge { .. } => Box::pin(removal::purge(release, intent).map(done)),
         Effect::Undeploy { .. } => Box::pin(async move {
             bindings.stop().await;
@@ -145,6 +146,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
         Effect::SettleRollback { .. } => "clear the rollback request".to_owned(),
         Effect::Uninstall { .. } => "remove objects".to_owned(),
+        Effect::AwaitRemoval { .. } => "wait until the objects are gone".to_owned(),
         Effect::Purge { .. } => "delete orphans".to_owned(),
         Effect::Undeploy { .. } => "unload package".to_owned(),
         Effect::PersistDeletion { step, .. } => format!("record deletion step {}", step.as_str()),

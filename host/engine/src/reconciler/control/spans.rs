@@ -132,7 +132,7 @@ fn name(effect: &Effect) -> &'static str {
         Effect::CheckDrift { .. } => "release.check_drift",
         Effect::CorrectDrift { .. } => "release.correct_drift",
         Effect::Rollback { .. } => "release.rollback",
-        Effect::Uninstall { .. } => "release.uninstall",
+        Effect::Uninstall { .. } | Effect::AwaitRemoval { .. } => "release.uninstall",
         Effect::Purge { .. } => "orphans.purge",
         Effect::PinRollback { .. }
         | Effect::SettleRollback { .. }

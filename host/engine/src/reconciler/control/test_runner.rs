@@ -12,6 +12,7 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::operation::Operation;
 use barbless_domain::package::Problem;
 use barbless_domain::pipeline::Order;
+use barbless_domain::reason::Code;
 use barbless_domain::run::{self, RunInput, RunOutcome, ValuesChange};
 use barbless_domain::snapshot::Projected;
 use barbless_domain::values::{Patches, Values};
@@ -129,6 +130,10 @@ impl HookTestRunner {
                 }
             }
         }
+        if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
+            let all = hooks::denial::of_run(&self.parts.env, &self.package, hook, &operations, Vec::new()).await;
+            failure.hint = all.and_then(|it| it.hint).or(failure.hint.take());
+        }
         let mut after = Arc::clone(&values.computed().values);
         if effects.failure.is_none() && refused.is_none() {
             match self.after(values, hook, effects.values) {
@@ -140,7 +145,9 @@ impl HookTestRunner {
     }
 
     fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {
-        let changed = values.apply_changes(hook, changes).map_err(|problems| report::failure_of(&problems))?;
+        let changed = values
+            .apply_hook_changes(hook, changes, self.package.follows_addon_operator(hook))
+            .map_err(|problems| report::failure_of(&problems))?;
         Ok(Arc::clone(&changed.computed().values))
     }
 

@@ -1,9 +1,10 @@
 //! Grants permissions on demand, to find out what a package needs.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_domain::grant::Permission;
+use barbless_domain::identity::ApplicationId;
 
 use super::locked;
 
@@ -20,6 +21,14 @@ pub enum Purpose {
     Preview,
     /// The operator derives the request of a bare chart. A `lookup` that is not approved finds nothing.
     Request,
+    /// `barbless dev --write-permissions` adds them to the manifest.
+    Develop,
+}
+
+/// Receives the permissions that are granted on demand.
+pub trait PermissionSink: std::fmt::Debug + Send + Sync {
+    /// The application or module `id`, which runs this package, needed these.
+    fn add(&self, id: &ApplicationId, package: &str, permissions: &[Permission]);
 }
 
 impl Purpose {
@@ -45,11 +54,18 @@ pub struct Findings {
 pub struct AutoGrant {
     pub(crate) purpose: Purpose,
     findings: Mutex<Findings>,
+    /// With the name of the package.
+    pub(crate) sink: Option<(Arc<dyn PermissionSink>, String)>,
 }
 
 impl AutoGrant {
     pub fn new(purpose: Purpose) -> Self {
-        Self { purpose, findings: Mutex::default() }
+        Self { purpose, findings: Mutex::default(), sink: None }
+    }
+
+    /// Reports each permission of a package as soon as it is granted.
+    pub fn reporting(sink: &Arc<dyn PermissionSink>, package: &str) -> Self {
+        Self { sink: Some((Arc::clone(sink), package.to_owned())), ..Self::new(Purpose::Develop) }
     }
 
     pub(crate) fn findings(&self) -> MutexGuard<'_, Findings> {

@@ -1,36 +1,66 @@
 //! Handles the permissions that a package lacks: denies all of them at once, or grants them for a local command.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::gate;
 use barbless_domain::grant::needs::{self, MissingPermission};
-use barbless_domain::grant::{self, Grant, Request, Scope};
+use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Operation;
-use barbless_domain::reason::Code;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, Plan, PlanInput};
 
+use super::PlanOrigin;
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::{Environment, cluster_failure, denied};
 
-/// Fails with all missing permissions, unless they are granted on demand.
-pub(crate) fn require(env: &Environment, missing: &[MissingPermission]) -> Result<(), Failure> {
-    let Some(auto) = &env.instance.auto_grant else { return needs::deny_missing(&env.id, missing) };
-    let granted = &mut auto.findings().granted;
-    let new = Vec::from_iter(missing.iter().map(MissingPermission::permission).filter(|it| !granted.contains(it)));
-    if auto.purpose == Purpose::BareChart && !new.is_empty() {
+/// Fails with all missing permissions, unless they are granted on demand. `requested` are those of the manifest.
+pub(crate) fn require(
+    env: &Environment,
+    requested: &[Permission],
+    missing: &[MissingPermission],
+) -> Result<(), Failure> {
+    if env.purpose().is_none() {
+        return needs::deny_missing_of(&env.id, requested, missing);
+    }
+    grant_on_demand(env, missing);
+    Ok(())
+}
+
+/// Records permissions that a local command grants.
+pub(crate) fn grant_on_demand(env: &Environment, missing: &[MissingPermission]) {
+    let Some(auto) = &env.instance.auto_grant else { return };
+    let new = {
+        let granted = &mut auto.findings().granted;
+        let new = Vec::from_iter(missing.iter().map(MissingPermission::permission).filter(|it| !granted.contains(it)));
+        granted.extend(new.iter().copied().cloned());
+        needs::consolidate(new)
+    };
+    if new.is_empty() {
+        return;
+    }
+    if auto.purpose == Purpose::BareChart {
         let text = "granted to the chart here; the operator needs a grant (see barbless permissions):".to_owned();
         env.progress(text);
-        for line in needs::permission_list(&needs::consolidate(new.iter().copied()), "  ").lines() {
+        for line in needs::permission_list(&new, "  ").lines() {
             env.progress(line.to_owned());
         }
     }
-    granted.extend(new.into_iter().cloned());
-    Ok(())
+    if let Some((sink, package)) = &auto.sink {
+        sink.add(&env.id, package, &new);
+    }
+}
+
+/// A grant with the permissions that were granted on demand so far.
+pub(crate) fn with_granted<'a>(env: &Environment, grant: &'a Grant) -> Cow<'a, Grant> {
+    let mut grant = Cow::Borrowed(grant);
+    if let Some(auto) = env.instance.auto_grant.as_ref().filter(|it| it.purpose != Purpose::Request) {
+        grant.to_mut().permissions.extend(auto.findings().granted.iter().cloned());
+    }
+    grant
 }
 
 /// Checks one operation of a hook.
@@ -46,41 +76,14 @@ pub(crate) fn check_operation(
     }
     let missing = MissingPermission::of_request(id, grant, request, "hook");
     grant::allows(id, &grant.extended(&missing), request).into_result().map_err(denied)?;
-    require(env, &missing)
-}
-
-/// Checks all kubernetes bindings, and returns the grant under which they run.
-pub(crate) async fn check_bindings(env: &Environment, hooks: &[Hook], grant: &Grant) -> Result<Grant, Failure> {
-    let id = &env.id;
-    let mut all = Vec::new();
-    for hook in hooks {
-        for binding in hook.declaration.kubernetes() {
-            let gvk = Gvk::parse(&binding.api_version, &binding.kind)
-                .map_err(|error| Code::BadBinding.failure(error.to_string()))?;
-            let allows = |grant: &Grant, scope| grant::allows_binding(id, grant, binding, &gvk, scope).into_result();
-            let scope = match env.cluster.resolve(&gvk).await {
-                Ok(resource) => resource.scope,
-                // A module's CRDs are installed later. The grant is checked again when the watch starts.
-                Err(_) if id.is_module() && allows(grant, Scope::Cluster).is_ok() => Scope::Cluster,
-                Err(_) => Scope::Namespaced,
-            };
-            let source = format!("hook '{}', binding '{}'", hook.name(), binding.name);
-            let (names, namespaces) = (&binding.name_selector, &binding.namespace_names);
-            let request = Request::Watch { gvk: &gvk, names, namespaces, scope };
-            let missing = MissingPermission::of_request(id, grant, request, &format!("{source}: watch of {gvk}"));
-            allows(&grant.extended(&missing), scope)
-                .map_err(|denial| Failure { message: format!("{source}: {denial}"), ..denied(denial) })?;
-            all.extend(missing);
-        }
-    }
-    require(env, &all)?;
-    Ok(grant.extended(&all))
+    grant_on_demand(env, &missing);
+    Ok(())
 }
 
 /// Makes a plan and checks all that it applies. `missing` is what `lookup` lacked during the render.
 pub(crate) async fn checked_plan(
     env: &Environment,
-    grant: &Grant,
+    PlanOrigin { grant, requested, .. }: &PlanOrigin,
     input: PlanInput<'_>,
     options: PlanOptions,
     missing: Vec<MissingPermission>,
@@ -95,12 +98,12 @@ pub(crate) async fn checked_plan(
     };
     let plan = release::plan_with(input, options, |gvk| scopes.get(gvk).copied(), note_outside).map_err(|refused| {
         let hint = refused.problems.first().map(|problem| problem.hint.clone());
-        match require(env, &[missing.clone(), outside.take()].concat()) {
+        match require(env, requested, &[missing.clone(), outside.take()].concat()) {
             Ok(()) => Failure { hint, ..Failure::new(refused.reason(), refused.to_string()) },
             Err(denial) => Failure { message: format!("{}\n{refused}", denial.message), ..denial },
         }
     })?;
-    require(env, &gate::missing_permissions(&plan, grant, &missing)?)?;
+    require(env, requested, &gate::missing_permissions(&plan, grant, &missing)?)?;
     Ok(plan)
 }
 

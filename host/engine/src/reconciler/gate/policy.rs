@@ -116,7 +116,8 @@ async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) ->
 async fn decide(gate: &Gate, mut violations: Vec<Violation>, version: &str) -> Result<(), Failure> {
     let (policy, origin) = (gate.env.instance.grants.policy(), Origin::Hook(version));
     if gate.env.purpose().is_some() {
-        permissions::require(&gate.env, &Vec::from_iter(violations.iter().filter_map(Violation::missing_permission)))?;
+        let missing = Vec::from_iter(violations.iter().filter_map(Violation::missing_permission));
+        permissions::grant_on_demand(&gate.env, &missing);
         violations.retain(|it| it.missing_permission().is_none());
     }
     let warning = policy.decide(&violations, origin, &mut locked(&gate.exemptions))?;

@@ -1,5 +1,7 @@
 //! Answers the `cluster` and `http` requests of a hook, within its grant.
 
+use std::sync::Mutex;
+
 use barbless_cluster::{Cluster, Error};
 use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
 use barbless_domain::external::{Collection, HttpRequest, Kind, Request, Response};
@@ -8,12 +10,15 @@ use barbless_domain::grant::{self, Interface, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_sandbox::{PendingResponse, Responder};
 
-use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::Grants;
+use crate::reconciler::environment::{Environment, locked};
 use crate::reconciler::gate::permissions;
 use crate::reconciler::package::LoadedPackage;
 
 mod http;
+
+/// Denied reads that are remembered of one run.
+const DENIED_READS_MAX: usize = 100;
 
 /// Checks each request, and passes it on.
 pub(crate) struct Granted<'a> {
@@ -22,11 +27,13 @@ pub(crate) struct Granted<'a> {
     pub(crate) dry_run: bool,
     /// Stands in for the cluster and the network.
     pub(crate) test_case: Option<&'a dyn Responder>,
+    /// The permissions that its reads lacked.
+    pub(crate) denied_reads: Mutex<Vec<MissingPermission>>,
 }
 
 impl<'a> Granted<'a> {
     pub(crate) fn new(env: &'a Environment, package: &'a LoadedPackage) -> Self {
-        Self { env, package, dry_run: false, test_case: None }
+        Self { env, package, dry_run: false, test_case: None, denied_reads: Mutex::default() }
     }
 
     async fn ask(&self, request: &Request) -> Response {
@@ -51,14 +58,17 @@ impl<'a> Granted<'a> {
             named => (Scope::Namespaced, named),
         };
         let wanted = grant::Request::Read { gvk, namespace, name, scope };
-        let missing = match self.env.purpose() {
-            Some(_) => MissingPermission::of_request(id, &self.package.grant, wanted, "hook"),
-            None => Vec::new(),
-        };
+        let source = format!("{} of {gvk}", if name.is_some() { "read" } else { "list" });
+        let missing = MissingPermission::of_request(id, &self.package.grant, wanted, &source);
         let grant = self.package.grant.extended(&missing);
         let decision = grant::allows_hook_read(id, &grant, wanted).into_result();
         decision.map_err(|denial| Response::Denied(format!("{denial}; {}", denial.hint)))?;
-        permissions::require(self.env, &missing).map_err(|failure| Response::Denied(failure.message))?;
+        if let Err(failure) = permissions::require(self.env, &self.package.requested, &missing) {
+            let mut denied = locked(&self.denied_reads);
+            let room = DENIED_READS_MAX.saturating_sub(denied.len());
+            denied.extend(missing.into_iter().take(room));
+            return Err(Response::Denied(format!("{}; {}", failure.message, failure.hint.unwrap_or_default())));
+        }
         let mut request = request.clone();
         if let Request::Get(collection, _) | Request::List(collection, _) = &mut request {
             namespace.clone_into(&mut collection.namespace);

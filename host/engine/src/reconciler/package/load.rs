@@ -9,6 +9,7 @@ use barbless_domain::external::http::{MissingGrant, requested_hosts};
 use barbless_domain::input::Intent;
 use barbless_domain::package::PackageType;
 use barbless_domain::reason::Code;
+use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::release::{ReleaseStatus, rendering};
 use barbless_sandbox::{PrepareError, World};
 use serde_json::Value;
@@ -16,9 +17,9 @@ use serde_json::Value;
 use super::jq::Filters;
 use super::requirements::unmet_by;
 use super::values::{over_helm_values, restored, tell, with_global};
-use super::{LinkedComponent, LoadedPackage, Packages};
+use super::{LinkedComponent, LoadedPackage, Packages, process_options, watch_permissions};
 use crate::reconciler::environment::library::{Compiled, Loan};
-use crate::reconciler::gate::{approvals, permissions, policy};
+use crate::reconciler::gate::{approvals, policy};
 use crate::reconciler::records;
 use crate::report::failure_of;
 
@@ -98,6 +99,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     // Settings of another version are of another schema, and those that a rollback brought back are not the user's last.
     let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
     loaded.deployed_settings = comparable.map(|record| record.settings.clone());
+    process_options::apply(&mut loaded, active.as_deref(), &history, suspended.as_ref());
     let facts = Loaded {
         version: found,
         hooks: loaded.hooks.iter().map(|hook| hook.declaration.clone()).collect(),
@@ -203,12 +205,10 @@ async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<Loa
         assessors,
         filters,
         deployed_settings: None,
+        object_names: ObjectNames::Undecided,
         _loan: loan,
     };
-    Ok(LoadedPackage {
-        grant: permissions::check_bindings(&packages.env, &loaded.hooks, &loaded.grant).await?,
-        ..loaded
-    })
+    Ok(LoadedPackage { grant: watch_permissions::check_all(&packages.env, &loaded).await?, ..loaded })
 }
 
 /// The candidate takes the place of the package in force. What hooks have set stays, in this process or in one before it,

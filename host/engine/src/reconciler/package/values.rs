@@ -163,9 +163,13 @@ pub(crate) fn check_values(packages: &Packages, hook: &str, changes: &[ValuesCha
     if changes.is_empty() {
         return Ok(());
     }
+    let may_hide_settings = packages.current().is_ok_and(|it| it.follows_addon_operator(hook));
     let data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
-    values.apply_changes(hook, changes).map(|_| ()).map_err(|problems| crate::report::failure_of(&problems))
+    values
+        .apply_hook_changes(hook, changes, may_hide_settings)
+        .map(|_| ())
+        .map_err(|problems| crate::report::failure_of(&problems))
 }
 
 /// Keeps the values that a run set. They were checked before the operations, and nobody else commits meanwhile; a new
@@ -174,9 +178,12 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
     if changes.is_empty() {
         return Ok(false);
     }
+    let may_hide_settings = packages.current().is_ok_and(|it| it.follows_addon_operator(hook));
     let mut data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
-    let changed = values.apply_changes(hook, changes).map_err(|problems| crate::report::failure_of(&problems))?;
+    let changed = values
+        .apply_hook_changes(hook, changes, may_hide_settings)
+        .map_err(|problems| crate::report::failure_of(&problems))?;
     let differs = changed.computed().digest != values.computed().digest;
     data.values = Some(changed);
     Ok(differs)

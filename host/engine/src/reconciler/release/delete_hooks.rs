@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::Release;
 use super::planning::planned;
+use crate::reconciler::gate::permissions;
 use crate::reconciler::records;
 
 /// Adds to a denial of delete hooks how to skip them. That is for the user to decide: one of them may take a backup.
@@ -51,6 +52,7 @@ async fn replace_outside(
     };
     if id.is_module() {
         let grant = release.packages.current().map_or_else(|_| Grant::none(), |package| package.grant.clone());
+        let grant = permissions::with_granted(&release.env, &grant);
         let allows = |hook: &HelmHook| grant::allows_rendered(id, &grant, &hook.target, &hook.object).into_result();
         for hooks in hooks.values_mut() {
             hooks.retain(|hook| allows(hook).map_err(|denial| warn(&denial)).is_ok());

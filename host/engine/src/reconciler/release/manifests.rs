@@ -169,7 +169,7 @@ impl ReleaseRenderer<'_> {
         };
         Ok(permissions::checked_plan(
             &self.release.env,
-            &self.package.grant,
+            &self.package.origin(),
             input,
             self.plan_options(),
             manifests.missing.clone(),
@@ -239,7 +239,8 @@ impl ReleaseRenderer<'_> {
             Err(failure) => {
                 let is_transient = lookup_failed || failure.reason == template::Limit::Deadline.code();
                 // A template may have failed only because a denied `lookup` found nothing.
-                let failure = permissions::require(&release.env, &missing).err().unwrap_or(failure);
+                let failure =
+                    permissions::require(&release.env, &self.package.requested, &missing).err().unwrap_or(failure);
                 return if is_transient { Err(failure) } else { Ok(Err(failure)) };
             }
         };
@@ -249,6 +250,9 @@ impl ReleaseRenderer<'_> {
             Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
         });
         release.env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
+        if let Err(failure) = resources::check_scaling(&self.intent.desired.resource_requests, &objects) {
+            return Ok(Err(failure));
+        }
         for warning in resources::overlay(&self.intent.desired.resource_requests, &mut objects) {
             tracing::warn!(application = %id, "{warning}");
         }

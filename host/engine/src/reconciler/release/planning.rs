@@ -161,6 +161,7 @@ pub(crate) async fn planned(
         release::helm_marks::add(id, &mut made.objects);
     }
     identity.package_hooks = Some(package.hooks.iter().map(|it| it.name().to_owned()).collect());
+    identity.hook_object_names = package.object_names;
     identity.chart_values = release.packages.chart_values(&package.package);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
@@ -191,7 +192,9 @@ pub(crate) async fn planned(
     identity.module_repository.clone_from(&release.env.instance.module_repository);
     let unlabelled = match unlabelled {
         Some(input) => {
-            Box::pin(permissions::checked_plan(&release.env, &package.grant, input, options, Vec::new())).await?.digest
+            Box::pin(permissions::checked_plan(&release.env, &package.origin(), input, options, Vec::new()))
+                .await?
+                .digest
         }
         None => plan.digest.clone(),
     };

@@ -8,13 +8,13 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
 use barbless_domain::input::{Intent, Retention};
-use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal};
+use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use barbless_domain::{gate as rules, limits};
 use tokio_util::sync::CancellationToken;
 
 use super::apply::deploy_failure;
 use super::progress::reporting_options;
-use super::{Release, delete_hooks, executor, terminating};
+use super::{Release, delete_hooks, executor, remaining, terminating};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy};
 use crate::reconciler::package::LoadedPackage;
@@ -65,7 +65,7 @@ pub(crate) fn without_authority(plan: Plan) -> Proposal {
     Proposal { plan: Arc::new(plan), origin, findings: PlanFindings::default() }
 }
 
-/// Deletes the objects of the release and waits until they are observed gone.
+/// Deletes the objects of the release and waits until they are gone, unless [`remaining::wait`] does that later.
 pub(crate) async fn uninstall(
     release: &Release,
     intent: &Intent,
@@ -95,7 +95,9 @@ pub(crate) async fn uninstall(
     } else {
         Box::pin(delete_hooks::verify(release, intent, &record, &mut hooks)).await?
     };
-    let plan = plan_removal(&RemovalInput {
+    let is_deferred = !skip_hooks && remaining::is_deferred(release);
+    let make_plan = if is_deferred { plan_removal_without_waiting } else { plan_removal };
+    let plan = make_plan(&RemovalInput {
         application: id,
         package: &record.package.0,
         inventory: &cluster.inventory_of(&history).await.map_err(cluster_failure)?,
@@ -114,6 +116,7 @@ pub(crate) async fn uninstall(
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
     release.cache().lasting = None;
+    release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let remover = cluster.with_verified_hooks(verified);
     let result =
         Box::pin(executor::remove(&remover, &admitted, (&mut record, &release.env.services.owner), options)).await;

@@ -1,0 +1,57 @@
+//! What decides the translation of a run, besides its input.
+
+use serde::{Deserialize, Serialize};
+
+use super::INTERFACE;
+use crate::component::Component;
+use crate::prepared::Prepared;
+
+/// Internal. What a `process-hooks` component has to know about its package and release. A replay needs the same.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ProcessOptions {
+    /// The values of a module are at the root too, as Deckhouse has them for a `package.yaml` with `type: Module`.
+    pub has_root_values: bool,
+    /// The release is older than the prefix `d8a-<instance>-`, so no operation gets it.
+    pub keeps_object_names: bool,
+}
+
+impl Prepared {
+    /// Internal. The same with other options.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_process_options(&self, options: ProcessOptions) -> Self {
+        let mut prepared = self.clone();
+        prepared.process_options = options;
+        prepared
+    }
+
+    /// Internal. Its options.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn process_options(&self) -> ProcessOptions {
+        self.process_options
+    }
+}
+
+impl Component {
+    /// Internal. Whether it exports `process-hooks` of contract 0.1.1. Such a component keeps the behaviour of that release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_first_process_contract(&self) -> bool {
+        self.process_version() == Some("0.1.1")
+    }
+
+    /// Internal. Whether it exports a later `process-hooks`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn follows_addon_operator(&self) -> bool {
+        self.process_version().is_some() && !self.has_first_process_contract()
+    }
+
+    fn process_version(&self) -> Option<&str> {
+        self.exports()
+            .iter()
+            .find_map(|it| it.strip_prefix("barbless:hooks/")?.strip_prefix(INTERFACE)?.strip_prefix('@'))
+    }
+}
