@@ -42,11 +42,14 @@ impl Component {
         self.process_version() == Some("0.1.1")
     }
 
-    /// Internal. Whether it exports a later `process-hooks`.
+    /// Internal. Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK. Only that SDK imports
+    /// `review` beside it.
     #[doc(hidden)]
     #[must_use]
     pub fn follows_addon_operator(&self) -> bool {
-        self.process_version().is_some() && !self.has_first_process_contract()
+        self.process_version().is_some()
+            && !self.has_first_process_contract()
+            && !self.imports().iter().any(|it| it.starts_with("barbless:hooks/review@"))
     }
 
     fn process_version(&self) -> Option<&str> {
