@@ -155,10 +155,14 @@ impl Conversions {
         env: &Environment,
         package: &LoadedPackage,
         definitions: &mut [Rendered],
+        is_dry_run: bool,
     ) -> Result<Self, Failure> {
         let hooks = || package.hooks.iter().map(|hook| &hook.declaration);
         conversion::check(hooks(), &Vec::from_iter(definitions.iter().map(|it| &it.object)))?;
         let mut conversions = Self::default();
+        if is_dry_run {
+            return Ok(conversions);
+        }
         for Rendered { object, .. } in definitions {
             let target = WebhookKind::Conversion.object(object["metadata"]["name"].as_str().unwrap_or_default());
             if hooks().flat_map(|hook| hook.conversions()).any(|it| it.crd_name == target.name) {

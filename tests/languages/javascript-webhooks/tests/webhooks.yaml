@@ -11,3 +11,10 @@ cases:
     hook: mutate
     trigger: {mutating: {binding: defaults.example.com, request: {operation: CREATE, object: {spec: {replicas: 1}}}}}
     expect: {answer: {allowed: true, object: {spec: {replicas: 3}}}}
+  - name: convert
+    hook: convert
+    trigger:
+      conversion:
+        binding: baskets
+        request: {desiredAPIVersion: example.com/v2, objects: [{apiVersion: example.com/v1, kind: Basket, metadata: {name: a}}]}
+    expect: {answer: {objects: [{apiVersion: example.com/v2, kind: Basket, metadata: {name: a}}]}}

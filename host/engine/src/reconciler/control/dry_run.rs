@@ -196,7 +196,7 @@ impl DryRunPerformer {
             Effect::EnsureCrds { .. } if goal != Goal::Plan => {
                 // The scope of the module's own kinds is known only with its CRDs, so a survey checks its bindings again.
                 env.instance.auto_grant.iter().for_each(|it| it.findings().granted.clear());
-                Box::pin(crds::ensure(release)).await?;
+                Box::pin(crds::ensure(release, true)).await?;
                 if goal == Goal::Survey {
                     Box::pin(load::load(packages, &intent, &intent.desired.version)).await?;
                     load::adopt(packages, &intent)?;

@@ -22,8 +22,8 @@ use crate::reconciler::templates::read_crds;
 use crate::reconciler::webhooks::Conversions;
 
 /// Creates and updates the definitions of the package in force, and waits until they are established. It can be dropped at
-/// any point.
-pub(crate) async fn ensure(release: &Release) -> Result<(), Answer> {
+/// any point. A dry run serves no webhook, so its definitions get no conversion.
+pub(crate) async fn ensure(release: &Release, is_dry_run: bool) -> Result<(), Answer> {
     let package = release.packages.current()?;
     let files = Arc::clone(&package.package);
     let (mut definitions, warnings) = tokio::task::spawn_blocking(move || read_crds(&files))
@@ -32,7 +32,7 @@ pub(crate) async fn ensure(release: &Release) -> Result<(), Answer> {
     for warning in warnings {
         release.env.caution(warning);
     }
-    let conversions = Conversions::prepare(&release.env, &package, &mut definitions)?;
+    let conversions = Conversions::prepare(&release.env, &package, &mut definitions, is_dry_run)?;
     if !definitions.is_empty() {
         let input = PlanInput {
             application: &release.env.id,
