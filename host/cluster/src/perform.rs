@@ -475,7 +475,13 @@ impl Work<'_> {
             }
             stored => stored?,
         };
-        Ok(Performed { before: Some(before.clone()), ..compared(Some(live.clone()), stored) })
+        let mut performed = Performed { before: Some(before.clone()), ..compared(Some(live.clone()), stored) };
+        // Removing the last finalizer deletes the object without a new version.
+        let is_deleting = subresource.is_none() && !live["metadata"]["deletionTimestamp"].is_null();
+        if is_deleting && after["metadata"]["finalizers"] != live["metadata"]["finalizers"] {
+            performed.result = OperationResult::Done;
+        }
+        Ok(performed)
     }
 
     async fn delete(&self, propagation: barbless_domain::operation::Propagation) -> Outcome {
