@@ -24,6 +24,7 @@ const SCENARIOS: &[&str] = &[
     "health::",
     "hooks::",
     "hostile::",
+    "languages::javascript::the_operator_runs_scripts_from_a_folder",
     "life::",
     "limits::",
     "metrics::",
