@@ -1,15 +1,15 @@
 //! Runs the initialisation of a core module at build time, and saves the resulting memory in the module.
 
-use wasmtime::{Config, Engine, Instance, Linker, Module, OptLevel, RegallocAlgorithm, Store, Strategy, Val};
+use wasmi::{CompilationMode, Config, Engine, Error, Instance, Linker, Module, Store, Val};
 use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 
 /// About a minute of instructions.
 const FUEL: u64 = 100_000_000_000;
-/// Unoptimised code has a stack slot for every value, so a large initialiser needs megabytes.
+const CALL_DEPTH: usize = 1 << 20;
 const STACK_BYTES: usize = 256 << 20;
 
 /// Calls `_initialize` and `wizer-initialize`, and returns a module that starts in the state that they leave. Log lines
-/// are dropped. It compiles in this process, so use it only for a module that the caller has built.
+/// are dropped. It runs in this process, so use it only for a module that the caller has built.
 ///
 /// # Errors
 /// If the initialisation traps or calls any other import, whose result would be frozen into the module.
@@ -20,33 +20,27 @@ pub async fn preinitialize(module: &[u8]) -> Result<Vec<u8>, String> {
 async fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let wizer = Wizer::new();
     let (context, instrumented) = wizer.instrument(module)?;
-    // The code runs once, so compiling quickly matters more.
-    let module = compile(&instrumented, Strategy::Winch).or_else(|_| compile(&instrumented, Strategy::Cranelift))?;
-    let engine = module.engine();
-    let mut linker = Linker::new(engine);
-    for import in module.imports().filter(|it| it.name() == "write") {
-        if let Some(signature) = import.ty().func() {
-            linker
-                .allow_shadowing(true)
-                .func_new(import.module(), import.name(), signature.clone(), |_, _, _| Ok(()))?;
-        }
+    // The code runs once, and most functions not at all. Interpreting those that do is faster than compiling the module.
+    let mut config = Config::default();
+    config.compilation_mode(CompilationMode::Lazy).consume_fuel(true);
+    config.set_max_recursion_depth(CALL_DEPTH).set_max_stack_height(STACK_BYTES);
+    let engine = Engine::new(&config);
+    let module = Module::new(&engine, &instrumented[..])?;
+    let mut linker = Linker::new(&engine);
+    linker.allow_shadowing(true);
+    for import in module.imports() {
+        let Some(signature) = import.ty().func() else { continue };
+        let refusal = (import.name() != "write").then(|| format!("it calls {}#{}", import.module(), import.name()));
+        let call = move || refusal.as_deref().map_or(Ok(()), |why| Err(Error::new(why)));
+        linker.func_new(import.module(), import.name(), signature.clone(), move |_, _, _| call())?;
     }
-    linker.define_unknown_imports_as_traps(&module)?;
-    let mut store = Store::new(engine, ());
+    let mut store = Store::new(&engine, ());
     store.set_fuel(FUEL)?;
-    let instance = linker.instantiate_async(&mut store, &module).await?;
+    let instance = linker.instantiate_and_start(&mut store, &module)?;
     for name in ["_initialize", wizer.get_init_func()] {
-        instance.get_typed_func::<(), ()>(&mut store, name)?.call_async(&mut store, ()).await?;
+        instance.get_typed_func::<(), ()>(&store, name)?.call(&mut store, ())?;
     }
     wizer.snapshot(&context, &mut Initialized { store, instance }).await
-}
-
-fn compile(module: &[u8], strategy: Strategy) -> wasmtime::Result<Module> {
-    let mut config = Config::new();
-    config.strategy(strategy).generate_address_map(false).consume_fuel(true);
-    config.cranelift_opt_level(OptLevel::None).cranelift_regalloc_algorithm(RegallocAlgorithm::SinglePass);
-    config.max_wasm_stack(STACK_BYTES).async_stack_size(STACK_BYTES + (2 << 20));
-    Module::new(&Engine::new(&config)?, module)
 }
 
 struct Initialized {
@@ -57,18 +51,18 @@ struct Initialized {
 /// The names are those of exports that `instrument` has added.
 impl InstanceState for Initialized {
     async fn global_get(&mut self, name: &str, _: ValType) -> SnapshotVal {
-        match self.instance.get_global(&mut self.store, name).map(|global| global.get(&mut self.store)) {
+        match self.instance.get_global(&self.store, name).map(|global| global.get(&self.store)) {
             Some(Val::I32(value)) => SnapshotVal::I32(value),
             Some(Val::I64(value)) => SnapshotVal::I64(value),
-            Some(Val::F32(bits)) => SnapshotVal::F32(bits),
-            Some(Val::F64(bits)) => SnapshotVal::F64(bits),
-            Some(Val::V128(value)) => SnapshotVal::V128(value.into()),
+            Some(Val::F32(value)) => SnapshotVal::F32(value.to_bits()),
+            Some(Val::F64(value)) => SnapshotVal::F64(value.to_bits()),
+            Some(Val::V128(value)) => SnapshotVal::V128(value.as_u128()),
             _ => unreachable!("wizer accepts only numeric globals"),
         }
     }
 
     async fn memory_contents(&mut self, name: &str, contents: impl FnOnce(&[u8]) + Send) {
-        if let Some(memory) = self.instance.get_memory(&mut self.store, name) {
+        if let Some(memory) = self.instance.get_memory(&self.store, name) {
             contents(memory.data(&self.store));
         }
     }
@@ -89,5 +83,18 @@ mod tests {
         let module = super::preinitialize(&wat::parse_str(text).unwrap()).await.unwrap();
         // A data segment of three bytes with the depth.
         assert!(module.windows(4).any(|it| it == [3, 1, 2, 3]), "{module:?}");
+    }
+
+    #[tokio::test]
+    async fn an_initialiser_may_log_but_call_no_other_import() {
+        let module = |name: &str| {
+            let text = format!(
+                r#"(module (import "host" "{name}" (func $import)) (memory 1)
+                    (func (export "_initialize") (call $import)) (func (export "wizer-initialize")))"#
+            );
+            wat::parse_str(text).unwrap()
+        };
+        super::preinitialize(&module("write")).await.unwrap();
+        assert_eq!(super::preinitialize(&module("now")).await.unwrap_err(), "it calls host#now");
     }
 }
