@@ -41,7 +41,7 @@ func main() {
 	flag.StringVar(&o.replacements, "replacements", "", "folder of the replacement sources")
 	flag.StringVar(&o.work, "work", "", "empty folder that receives module.wasm")
 	flag.StringVar(&o.prefix, "prefix", "", "folder of go.mod relative to the package, for locations in errors")
-	flag.BoolVar(&o.vet, "vet", false, "run go vet on the replacement sources instead of building")
+	flag.BoolVar(&o.vet, "vet", false, "run go vet on the program and the replacement sources instead of building")
 	flag.Parse()
 	result, err := build(o)
 	if problem, ok := err.(unsupported); ok {
@@ -75,7 +75,8 @@ func build(o options) (report, error) {
 	}
 	flags = append(flags, "-trimpath", "-buildvcs=false", "-tags="+tool.tags+tags(program, used))
 	if o.vet {
-		return report{}, tool.run(append(append([]string{"vet"}, flags...), sdk+"/barbless/host", sdk+"/barbless/apiserver", sdk+"/pkg/app")...)
+		packages := []string{".", webhookPackage, sdk + "/barbless/host", sdk + "/barbless/apiserver", sdk + "/pkg/app"}
+		return report{}, tool.run(slices.Concat([]string{"vet"}, flags, packages)...)
 	}
 	linker := fmt.Sprintf("-ldflags=-s -buildid= -X runtime.barblessDeferred=%s -X runtime.barblessModule=%s/ -X 'runtime.barblessPrefix=%s'",
 		program.deferredPackages(), program.main.Module.Path, o.prefix)

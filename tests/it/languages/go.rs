@@ -1,4 +1,4 @@
-//! What only Go has: the common hooks of module-sdk, `go test`, and the toolchain that `go.mod` selects.
+//! What only Go has: the common hooks of module-sdk, the package `webhook`, `go test`, and the toolchain that `go.mod` selects.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,8 +8,9 @@ use std::process::Command;
 use base64::Engine as _;
 use serde_json::{Value, json};
 
-use super::{has_tools, results, without_sources, write};
+use super::{copy, has_tools, results, succeeds, without_sources, workspace, write};
 use crate::cli::text;
+use crate::world::root;
 
 /// The hooks of the conformance package that come from the SDK, and the stack trace of a panic.
 pub(super) fn check(package: &Path) {
@@ -38,11 +39,30 @@ pub(super) fn check(package: &Path) {
         "cases: [{name: a, hook: conformance, settings: {action: crash}, expect: {}}]",
     );
     let source = fs::read_to_string(package.join("hooks/go/conformance.go")).unwrap();
-    let frames = [("main.crash", "func crash()"), ("main.conformance", "go func()")].map(|(function, code)| {
+    let frames = [("main.crash", "func crash("), ("main.conformance", "go func()")].map(|(function, code)| {
         let line = source.lines().position(|it| it.contains(code)).unwrap() + 1;
         format!("{function} (hooks/go/conformance.go:{line})")
     });
     super::fails("test", copy.path(), &[], &[&frames[0], &frames[1]]);
+}
+
+#[test]
+fn go_webhooks_validate_mutate_and_convert() {
+    if !has_tools("go") {
+        return;
+    }
+    let (package, suite) = (workspace("go-webhooks"), root().join("tests/languages"));
+    copy(&suite.join("go-webhooks"), &package);
+    copy(&suite.join("javascript-webhooks/crds"), &package.join("crds"));
+    let read = |file: &str| fs::read_to_string(suite.join(file)).unwrap();
+    let watch = "  - {apiGroups: [''], kinds: [ConfigMap], verbs: [watch], namespaces: ['*']}\n";
+    write(&package.join("package.yaml"), read("javascript-webhooks/package.yaml") + watch);
+    let (name, folder) = ("github.com/barbless/barbless/guest-sdk/go", root().join("guest-sdk/go"));
+    let sdk = format!("require {name} v0.0.0\nreplace {name} => {}\n", folder.display());
+    write(&package.join("hooks/go/go.mod"), read("go/hooks/go/go.mod") + &sdk);
+    write(&package.join("hooks/go/go.sum"), read("go/hooks/go/go.sum"));
+    succeeds("build", &package, &[]);
+    assert!(succeeds("test", &package, &[]).contains("6 passed"));
 }
 
 /// Call it after `a_new_package_works`.
