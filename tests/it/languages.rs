@@ -138,6 +138,27 @@ fn results(package: &Path, cases: &Value) -> Vec<Value> {
     updated["cases"].as_array().unwrap().iter().map(|case| case["expect"].clone()).collect()
 }
 
+fn secrets_in_a_stack_trace_are_redacted(package: &Path, frame: &str) {
+    let secrets = ["first-l1ne-of-token", "second-l1ne-of-token", "MHcCAQEEIB8sZc0aQ1mPq3"];
+    let key = format!("\n-----BEGIN EC PRIVATE KEY-----\n{}\n-----END EC PRIVATE KEY-----\n", secrets[2]);
+    let settings = json!({"action": "crash", "token": format!(" {}\n{}", secrets[0], secrets[1]), "text": key});
+    write(&package.join("dev.yaml"), format!("settings: {settings}"));
+    let data = tempfile::tempdir().unwrap();
+    let data = ["--data-dir", data.path().to_str().unwrap()];
+    let mut outputs = vec![fails("dev", package, &[&["--once", "--timeout", "900"][..], &data].concat(), &[frame])];
+    let listed: Value = serde_json::from_slice(
+        &barbless(&[&["runs", "--hook", "conformance", "-o", "json"][..], &data].concat()).stdout,
+    )
+    .unwrap();
+    let id = PathBuf::from(listed["items"][0]["run"].to_string());
+    outputs.extend(["runs", "logs", "replay"].map(|command| run(command, &id, &data).1));
+    for printed in outputs {
+        assert!(printed.contains("out of range") && !secrets.iter().any(|it| printed.contains(it)), "{printed}");
+    }
+    let shown = run("logs", &id, &[&["--show-secrets"][..], &data].concat()).1;
+    assert!(secrets.iter().all(|it| shown.contains(it)), "{shown}");
+}
+
 fn conforms(language: &str, source: &str) -> PathBuf {
     let package = conformance_package(language, language);
     assert!(succeeds("build", &package, &[]).contains("up to date"));
@@ -171,6 +192,8 @@ fn conforms(language: &str, source: &str) -> PathBuf {
             succeeds("replay", Path::new(id), &[&["-o", "json"][..], &data].concat()).contains("\"identical\": true")
         );
     }
+
+    secrets_in_a_stack_trace_are_redacted(&package, &format!("{file}:{line}").replace(".py:", ".py\", line "));
 
     let module = without_sources(&package);
     let manifest = module.path().join("package.yaml");

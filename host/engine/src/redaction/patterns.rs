@@ -33,6 +33,18 @@ pub(crate) fn mask_private_keys(mut text: &str) -> String {
     masked + text
 }
 
+/// The base64 lines of the private keys in a text that was split into lines. A line may have a prefix, as in a log.
+pub(crate) fn private_key_lines<'a>(lines: impl Iterator<Item = &'a str>) -> impl Iterator<Item = &'a str> {
+    let mut is_inside = false;
+    lines.filter_map(move |line| {
+        let begins = find_private_key(line).is_some_and(|at| !line[at..].contains("-----END "));
+        let was_inside = is_inside;
+        is_inside = begins || (was_inside && !line.contains("-----END "));
+        let data = line.split(|c| !is_base64(c)).max_by_key(|run| run.len());
+        data.filter(|run| was_inside && is_inside && run.len() >= DECODED_BYTES_MIN)
+    })
+}
+
 /// The `auth` values of a Docker configuration in a text. Each is the base64 of `USER:PASSWORD`.
 pub(crate) fn registry_logins(text: &str) -> impl Iterator<Item = &str> {
     let registries = text.split_once("\"auths\"").map_or("", |(_, rest)| rest);

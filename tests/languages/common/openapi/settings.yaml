@@ -3,3 +3,5 @@ properties:
   action: {type: string, default: values}
   url: {type: string, default: ""}
   method: {type: string, default: GET}
+  text: {type: string, default: ""}
+  token: {type: string, default: ""}

@@ -54,7 +54,7 @@ def main(ctx):
             patches.create(config_map("a"))
             raise RuntimeError("the database is not ready")
         case "crash":
-            raise IndexError("out of range")
+            raise IndexError("out of range" + settings["token"] + settings["text"])
         case "clock":
             from datetime import datetime
 

@@ -22,13 +22,18 @@ const SEARCHES_MAX: usize = 20_000;
 
 /// Every text that came out of a run.
 #[derive(Debug, Default)]
-pub struct RunOutput(String);
+pub struct RunOutput {
+    texts: String,
+    /// The lines of private keys that the log has one by one, without the header by which a key is recognized.
+    key_lines: BTreeSet<String>,
+}
 
 impl RunOutput {
     /// Of what came out of the sandbox.
     #[must_use]
     pub fn of(outcome: &RunOutcome) -> Self {
-        let mut said = Self::default();
+        let key_lines = patterns::private_key_lines(outcome.log.iter().map(|line| line.message.as_str()));
+        let mut said = Self { texts: String::new(), key_lines: key_lines.map(str::to_owned).collect() };
         for line in &outcome.log {
             said.add(&line.message);
             for (name, value) in &line.fields {
@@ -60,19 +65,19 @@ impl RunOutput {
     /// A further text: what the host or the API server made of it.
     pub(crate) fn add(&mut self, text: &str) {
         if !text.is_empty() {
-            self.0.push_str(text);
-            self.0.push('\0');
+            self.texts.push_str(text);
+            self.texts.push('\0');
             for decoded in patterns::decoded_texts(text) {
-                self.0.extend([decoded.as_str(), "\0"]);
+                self.texts.extend([decoded.as_str(), "\0"]);
             }
         }
     }
 
     /// Those of the secrets that occur in it.
     pub(crate) fn matches(&self, secrets: &Secrets) -> Vec<String> {
-        let heads = std::cell::LazyCell::new(|| Heads::of(&self.0));
+        let heads = std::cell::LazyCell::new(|| Heads::of(&self.texts));
         let candidates = secrets.texts().iter().filter(|text| text.len() < LEARNT_BYTES_MIN || heads.may_have(text));
-        candidates.filter(|text| occurs(&self.0, text)).cloned().collect()
+        candidates.filter(|text| occurs(&self.texts, text)).cloned().collect()
     }
 
     /// How it ended.
@@ -99,13 +104,14 @@ impl RunOutput {
     }
 }
 
-/// The secret texts of an input that turn up in what the run said.
+/// The secret texts of an input that turn up in what the run said, and the private keys in its log.
 #[must_use]
 pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) -> Vec<String> {
-    if said.0.len() < LEARNT_BYTES_MIN {
+    if said.texts.len() < LEARNT_BYTES_MIN {
         return Vec::new();
     }
-    let mut search = Search { said: &said.0, heads: Heads::of(&said.0), found: BTreeSet::new(), left: SEARCHES_MAX };
+    let mut search =
+        Search { said: &said.texts, heads: Heads::of(&said.texts), found: BTreeSet::new(), left: SEARCHES_MAX };
     for document in [&*input.values, &*input.settings] {
         Place::SecretNames.read(document, &mut |text| search.offer(text));
     }
@@ -135,6 +141,7 @@ pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) 
     }
     // As in a plan: a user is often called as its Secret is.
     search.found.retain(|text| !names.iter().any(|name| name.contains(text.as_str())));
+    search.found.extend(said.key_lines.iter().cloned());
     search.found.into_iter().take(LEARNT_MAX).collect()
 }
 
@@ -144,7 +151,8 @@ pub fn told_of_responses(exchanges: &[Exchange], said: &RunOutput) -> Vec<String
     if exchanges.is_empty() {
         return Vec::new();
     }
-    let mut search = Search { said: &said.0, heads: Heads::of(&said.0), found: BTreeSet::new(), left: SEARCHES_MAX };
+    let mut search =
+        Search { said: &said.texts, heads: Heads::of(&said.texts), found: BTreeSet::new(), left: SEARCHES_MAX };
     for exchange in exchanges {
         for object in exchange.objects() {
             places(object).iter().for_each(|place| place.read(object, &mut |text| search.offer(text)));

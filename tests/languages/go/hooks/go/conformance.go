@@ -92,7 +92,8 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 		patches.Create(configMap("a"))
 		return errors.New("the database is not ready")
 	case "crash":
-		go func() { crash() }()
+		detail := input.Values.Get(path("token")).String() + input.Values.Get(path("text")).String()
+		go func() { crash(detail) }()
 		time.Sleep(time.Second)
 	case "certificates":
 		return certificates(input, set)
@@ -121,7 +122,7 @@ func conformance(ctx context.Context, input *pkg.HookInput) error {
 	return nil
 }
 
-func crash() { panic("out of range") }
+func crash(detail string) { panic("out of range" + detail) }
 
 func probe(_ context.Context, input *pkg.HookInput) error {
 	if input.ConfigValues.Get(path("action")).String() == "error" {

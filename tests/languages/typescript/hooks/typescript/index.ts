@@ -14,7 +14,7 @@ const bindings: Bindings = {
 const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } });
 const target = (name: string, kind = "ConfigMap") => ({ apiVersion: "v1", kind, name });
 
-hook<{ action: string; url: string; method: string }>("conformance", bindings, async (ctx) => {
+hook<Record<"action" | "url" | "method" | "text" | "token", string>>("conformance", bindings, async (ctx) => {
   const set = (name: string, value: unknown) => ctx.values.set(`/internal/${name}`, value);
   const { patches, settings } = ctx;
   await Promise.resolve();
@@ -46,7 +46,7 @@ hook<{ action: string; url: string; method: string }>("conformance", bindings, a
       patches.create(configMap("a"));
       throw new Error("the database is not ready");
     case "crash":
-      throw new RangeError("out of range");
+      throw new RangeError(`out of range${settings.token}${settings.text}`);
     case "clock":
       return set("now", Math.floor(Date.now() / 1000));
     case "random":

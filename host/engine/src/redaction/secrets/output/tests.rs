@@ -175,3 +175,19 @@ fn a_run_that_says_nothing_costs_nothing() {
     assert!(told(&input, Some(&hook()), &RunOutput::of(&outcome(&[], RunEnd::Ok))).is_empty());
     assert!(told(&input, Some(&hook()), &RunOutput::of(&outcome(&["something else"], RunEnd::Ok))).is_empty());
 }
+
+#[test]
+fn a_private_key_is_masked_when_the_log_has_it_line_by_line() {
+    let lines = [
+        "Error: cannot use -----BEGIN EC PRIVATE KEY-----",
+        "MHcCAQEEIB8s+Zc0aQ1/mPq3",
+        "  | oUQDQgAE7Fh2==",
+        "-----END EC PRIVATE KEY-----",
+        "    at renewCertificate (hooks/tls.js:3:9)",
+        "-----BEGIN CERTIFICATE-----",
+        "MIIBhTCCASugAwIBAgIQ",
+    ];
+    let shown = shown(&input(lifecycle(), BTreeMap::new()), &lines);
+    assert_eq!(shown[..3], ["Error: cannot use (redacted)", "(redacted)", "  | (redacted)=="]);
+    assert_eq!(shown[3..], lines[3..]);
+}

@@ -52,7 +52,7 @@ fn conformance(ctx: &mut Context) -> Result<()> {
             ctx.patches().create(&config_map("a"))?;
             Err(Error::new("NotReady", "the database is not ready"))
         }
-        "crash" => panic!("out of range"),
+        "crash" => panic!("out of range{}{}", setting("/token")?, setting("/text")?),
         "clock" => set("now", json!(ctx.now().unix_ms() / 1000)),
         "random" => set("random", json!([ctx.random().password(20)])),
         "cluster" => {
