@@ -151,9 +151,10 @@ fn secrets_in_a_stack_trace_are_redacted(package: &Path, frame: &str) {
     )
     .unwrap();
     let id = PathBuf::from(listed["items"][0]["run"].to_string());
-    outputs.extend(["runs", "logs", "replay"].map(|command| run(command, &id, &data).1));
-    for printed in outputs {
-        assert!(printed.contains("out of range") && !secrets.iter().any(|it| printed.contains(it)), "{printed}");
+    outputs.extend(["runs", "logs"].map(|command| run(command, &id, &data).1));
+    outputs.push(run("replay", &id, &[&["-o", "json"][..], &data].concat()).1);
+    for (printed, expected) in outputs.iter().zip(["out of range", "out of range", "out of range", "identical"]) {
+        assert!(printed.contains(expected) && !secrets.iter().any(|it| printed.contains(it)), "{printed}");
     }
     let shown = run("logs", &id, &[&["--show-secrets"][..], &data].concat()).1;
     assert!(secrets.iter().all(|it| shown.contains(it)), "{shown}");
