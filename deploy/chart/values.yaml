@@ -25,6 +25,8 @@ config:
   # enforcement: enforce
   # Limits the packages that namespaces may install, such as [{namespaces: [team-*], packages: [miniflux]}].
   # allowedPackages: []
+  # Extensions that all matching applications get (docs/reference/attachments.md).
+  # extensions: []
   # Modules from PackageRepositories, such as [{name: dns, repository: main, version: 1.2.0}]. Needs `modules.enabled`.
   # modules: []
   # Limits of hooks and their compiler, such as {memory: 128Mi, cpuTime: 30s} (docs/reference/limits.md).

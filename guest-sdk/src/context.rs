@@ -10,7 +10,7 @@ use crate::patches::Patches;
 use crate::random::Random;
 use crate::snapshot::Snapshot;
 use crate::values::{Settings, Values};
-use crate::{Result, host, object};
+use crate::{Error, Release, Result, host, object};
 
 pub use crate::bindings::hooks::barbless::hooks::instance::Identity;
 pub use wit::{Change, Trigger, WatchEventType};
@@ -27,6 +27,11 @@ pub struct Context {
 }
 
 impl Context {
+    /// The name of the snapshot behind [`Context::rendered`].
+    pub const RENDERED: &'static str = "barbless:rendered";
+    /// The name of the snapshot behind [`Context::release`].
+    pub const RELEASE: &'static str = "barbless:release";
+
     pub(crate) fn new(run: wit::Context, collector: host::Collector) -> Self {
         Self { run, collector, instance: std::cell::OnceCell::new() }
     }
@@ -104,6 +109,60 @@ impl Context {
     /// ```
     pub fn snapshots<T: DeserializeOwned>(&self, binding: &str) -> Result<Vec<T>> {
         self.snapshot(binding)?.to_vec()
+    }
+
+    /// The rendered objects, Helm hooks included, in an `after_render` run. The operations of such a run edit them.
+    ///
+    /// # Errors
+    /// `SnapshotUnknown` in any other run; `JsonInvalid` if an object does not deserialize as `T`.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// #[hook(after_render)]
+    /// fn team(ctx: &mut Context) -> Result<()> {
+    ///     for mut object in ctx.rendered::<Value>()? {
+    ///         object["metadata"]["labels"]["team"] = json!("shop");
+    ///         ctx.patches().create_or_update(&object)?;
+    ///     }
+    ///     Ok(())
+    /// }
+    ///
+    /// let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}});
+    /// let outcome = TestContext::builder().snapshot(Context::RENDERED, vec![service]).run(team);
+    /// assert_eq!(outcome.operations().len(), 1);
+    /// ```
+    pub fn rendered<T: DeserializeOwned>(&self) -> Result<Vec<T>> {
+        self.snapshots(Self::RENDERED)
+    }
+
+    /// Whether this is an installation, an upgrade or a rollback, in an `on_startup`, `before_helm` or `after_helm` run of an
+    /// application.
+    ///
+    /// # Errors
+    /// `SnapshotUnknown` in any other run.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// fn announce(ctx: &mut Context) -> Result<()> {
+    ///     ctx.set_output("upgradedFrom", ctx.release()?.previous_version.as_deref())
+    /// }
+    ///
+    /// let release = json!({"action": "Upgrade", "previousVersion": "1.0.0"});
+    /// let outcome = TestContext::builder().snapshot(Context::RELEASE, vec![release]).run(announce);
+    /// assert_eq!(outcome.values()["barbless:output:upgradedFrom"], "1.0.0");
+    /// ```
+    pub fn release(&self) -> Result<Release> {
+        self.snapshots(Self::RELEASE)?.pop().ok_or_else(|| Error::new("SnapshotUnknown", "this run has no release"))
+    }
+
+    /// Sets or removes an entry of the application's `status.outputs`. It appears when the release has been applied.
+    ///
+    /// # Errors
+    /// As [`Values::set`].
+    pub fn set_output(&self, name: &str, value: Option<&str>) -> Result<()> {
+        self.values().set(&format!("/barbless:output:{name}"), &value)
     }
 
     /// The objects whose changes triggered this run, one for each of [`Trigger::Events`] and in the same order: their

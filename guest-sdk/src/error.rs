@@ -37,6 +37,12 @@ impl Error {
         Self { code: code.into(), message: message.into(), hint: None, retry_after: None }
     }
 
+    /// Answers "not yet": the hook runs again after the delay. Its operations are applied, and its values are not. In a
+    /// lifecycle run of an application that is progress, until `spec.release.timeout` has passed.
+    pub fn not_yet(reason: impl Into<String>, delay: Duration) -> Self {
+        Self::new("HookNotYet", reason).retry_after(delay)
+    }
+
     /// Adds what a user can do about it.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {

@@ -94,6 +94,7 @@ pub mod password_hashes;
 pub mod patches;
 pub mod pointer;
 pub mod random;
+mod release;
 pub mod snapshot;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
@@ -113,6 +114,7 @@ pub use barbless_sdk_macros::{assess_health, check_enabled, check_settings, filt
 pub use context::{Change, Context, Identity, Trigger, WatchEventType};
 pub use declaration::Hook;
 pub use error::{Error, Result};
+pub use release::{Release, ReleaseAction};
 
 pub use serde;
 pub use serde_json;

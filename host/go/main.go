@@ -75,7 +75,7 @@ func build(o options) (report, error) {
 	}
 	flags = append(flags, "-trimpath", "-buildvcs=false", "-tags="+tool.tags+tags(program, used))
 	if o.vet {
-		packages := []string{".", webhookPackage, sdk + "/barbless/host", sdk + "/barbless/apiserver", sdk + "/pkg/app"}
+		packages := []string{".", additions + "/webhook", additions + "/lifecycle", sdk + "/barbless/host", sdk + "/barbless/apiserver", sdk + "/pkg/app"}
 		return report{}, tool.run(slices.Concat([]string{"vet"}, flags, packages)...)
 	}
 	linker := fmt.Sprintf("-ldflags=-s -buildid= -X runtime.barblessDeferred=%s -X runtime.barblessModule=%s/ -X 'runtime.barblessPrefix=%s'",

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	sdk            = "github.com/deckhouse/module-sdk"
-	oldestSDK      = "v0.3.2"
-	webhookPackage = "github.com/barbless/barbless/guest-sdk/go/webhook"
+	sdk       = "github.com/deckhouse/module-sdk"
+	oldestSDK = "v0.3.2"
+	additions = "github.com/barbless/barbless/guest-sdk/go"
 )
 
 // module and goPackage are the fields of `go list -json` that are used.

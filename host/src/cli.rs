@@ -29,7 +29,7 @@ pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
 pub use permissions::Permissions;
-pub use source::{ChartSource, ValueFlags};
+pub use source::{AttachFlags, ChartSource, ValueFlags};
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
@@ -210,6 +210,9 @@ pub struct Dev {
     /// Its values.
     #[command(flatten)]
     pub values: ValueFlags,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: AttachFlags,
 }
 
 /// `barbless devcluster`
@@ -341,6 +344,9 @@ pub struct Render {
     /// Where the chart comes from.
     #[command(flatten)]
     pub source: ChartSource,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: AttachFlags,
 }
 
 impl Render {
@@ -359,6 +365,7 @@ impl Render {
             || switches.contains(&true)
             || !self.value_flags().is_empty()
             || !self.source.is_empty()
+            || !self.attachments.attach.is_empty()
             || self.name.is_some()
             || self.platform.is_some()
             || self.kube_version.is_some()
@@ -427,6 +434,9 @@ pub struct Plan {
     /// Its values.
     #[command(flatten)]
     pub values: ValueFlags,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: AttachFlags,
 }
 
 impl Plan {

@@ -4,6 +4,7 @@
 //! stable items of `barbless-engine` and `barbless-operator`.
 #![forbid(unsafe_code)]
 
+mod attach_flags;
 pub mod build;
 pub mod cli;
 mod commands;

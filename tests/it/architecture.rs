@@ -196,7 +196,7 @@ fn crates_know_only_those_that_the_design_allows() {
         ("barbless-yaml", [].as_slice()),
         ("barbless-goregex", &[]),
         ("barbless-compat", &[]),
-        ("barbless-domain", &["barbless-compat", "barbless-yaml"]),
+        ("barbless-domain", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain", "barbless-sdk"]),
         ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
         ("barbless-template", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),

@@ -104,6 +104,10 @@ fn conformance_package(language: &str, name: &str) -> PathBuf {
     if credentials::LANGUAGES.contains(&language) {
         copy(&suite.join("credentials"), &folder);
     }
+    // Go needs a package of `guest-sdk` for these cases, and has them in `go-lifecycle`.
+    if language != "go" {
+        copy(&suite.join("lifecycle"), &folder);
+    }
     if language == "rust" {
         let manifest = folder.join("hooks/conformance/Cargo.toml");
         write(&manifest, fs::read_to_string(&manifest).unwrap().replace("../../../../..", root().to_str().unwrap()));

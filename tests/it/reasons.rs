@@ -45,6 +45,8 @@ const OTHER_WORDS: &[&str] = &[
      Mon Tue Wed Thu Fri Sat Sun Upgrade Wire Ki Mi Gi Unnamed String Username Ada",
     // Types of binding contexts in shell-operator.
     "Group Schedule Synchronization",
+    // An action and an operation of lifecycle hooks.
+    "Install NotYet",
 ];
 
 /// Released codes for conditions that are no errors any more.

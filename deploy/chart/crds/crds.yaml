@@ -144,6 +144,160 @@ spec:
                 required:
                 - mode
                 type: object
+              extensions:
+                description: Packages with only hooks that run beside the package's own.
+                items:
+                  properties:
+                    name:
+                      description: Unique among the hooks and extensions. Defaults to the name of the package.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    packageName:
+                      description: A package with only hooks.
+                      type: string
+                    packageRepositoryName:
+                      description: >-
+                        Its PackageRepository, or `local`. Absent for an extension that ships with
+                        Barbless.
+                      type: string
+                    packageVersion:
+                      description: Its version.
+                      type: string
+                    permissions:
+                      description: What it may do in the cluster. Defaults to what its manifest requests.
+                      items:
+                        properties:
+                          apiGroups:
+                            description: API groups; the core group is the empty string.
+                            items:
+                              type: string
+                            type: array
+                          cluster:
+                            description: Whether cluster-scoped kinds are included.
+                            type: boolean
+                          kinds:
+                            description: Kinds of objects.
+                            items:
+                              type: string
+                            type: array
+                          names:
+                            description: Object names. Defaults to all.
+                            items:
+                              type: string
+                            type: array
+                          namespaces:
+                            description: Namespaces. Defaults to that of the application.
+                            items:
+                              type: string
+                            type: array
+                          verbs:
+                            description: What may be done.
+                            items:
+                              enum:
+                              - watch
+                              - create
+                              - apply
+                              - patch
+                              - delete
+                              - validate
+                              - mutate
+                              - use
+                              type: string
+                            type: array
+                        required:
+                        - apiGroups
+                        - kinds
+                        - verbs
+                        type: object
+                      type: array
+                    settings:
+                      description: Its settings.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                  - packageName
+                  - packageVersion
+                  type: object
+                maxItems: 16
+                type: array
+              hooks:
+                description: Scripts that run in the sandbox beside the package's own hooks.
+                items:
+                  properties:
+                    name:
+                      description: Unique among the hooks and extensions.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    permissions:
+                      description: What the script may do in the cluster. Defaults to nothing.
+                      items:
+                        properties:
+                          apiGroups:
+                            description: API groups; the core group is the empty string.
+                            items:
+                              type: string
+                            type: array
+                          cluster:
+                            description: Whether cluster-scoped kinds are included.
+                            type: boolean
+                          kinds:
+                            description: Kinds of objects.
+                            items:
+                              type: string
+                            type: array
+                          names:
+                            description: Object names. Defaults to all.
+                            items:
+                              type: string
+                            type: array
+                          namespaces:
+                            description: Namespaces. Defaults to that of the application.
+                            items:
+                              type: string
+                            type: array
+                          verbs:
+                            description: What may be done.
+                            items:
+                              enum:
+                              - watch
+                              - create
+                              - apply
+                              - patch
+                              - delete
+                              - validate
+                              - mutate
+                              - use
+                              type: string
+                            type: array
+                        required:
+                        - apiGroups
+                        - kinds
+                        - verbs
+                        type: object
+                      type: array
+                    script:
+                      description: JavaScript or TypeScript that registers hooks with the SDK.
+                      type: string
+                    scriptFrom:
+                      description: A ConfigMap in the same namespace that holds the script, in place of `script`.
+                      properties:
+                        key:
+                          description: Key in its data.
+                          type: string
+                        name:
+                          description: Name of the ConfigMap.
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                  required:
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
               maintenance:
                 description: A maintenance mode.
                 enum:
@@ -168,6 +322,48 @@ spec:
                 maxLength: 128
                 minLength: 1
                 type: string
+              patches:
+                description: >-
+                  Patches of the rendered objects, as in Kustomize. They need `attachments` in
+                  the grant, as do `hooks` and `extensions`.
+                items:
+                  properties:
+                    optional:
+                      description: Whether the patch may match no object.
+                      type: boolean
+                    patch:
+                      description: A strategic merge patch or a JSON patch, as YAML or JSON.
+                      type: string
+                    target:
+                      description: The objects to patch. Without it, the patch names its object.
+                      properties:
+                        annotationSelector:
+                          description: Selector for the annotations, in the same syntax.
+                          type: string
+                        group:
+                          description: Regular expression for the API group.
+                          type: string
+                        kind:
+                          description: Regular expression for the kind.
+                          type: string
+                        labelSelector:
+                          description: Selector for the labels, as in kubectl.
+                          type: string
+                        name:
+                          description: Regular expression for the name.
+                          type: string
+                        namespace:
+                          description: Regular expression for the namespace.
+                          type: string
+                        version:
+                          description: Regular expression for the API version.
+                          type: string
+                      type: object
+                  required:
+                  - patch
+                  type: object
+                maxItems: 100
+                type: array
               release:
                 description: How the Helm release is named and applied.
                 nullable: true
@@ -271,13 +467,16 @@ spec:
                   Secrets and ConfigMaps in the same namespace that hold settings. They are merged in order; `settings` takes
                   precedence.
                 items:
-                  description: A key of a Secret or ConfigMap that holds settings.
+                  description: >-
+                    A key of a Secret or ConfigMap, or an output of an Application, that holds
+                    settings.
                   properties:
                     kind:
                       description: Kind of the object.
                       enum:
                       - Secret
                       - ConfigMap
+                      - Application
                       type: string
                     name:
                       description: Name of the object.
@@ -298,7 +497,7 @@ spec:
                       nullable: true
                       type: string
                     valuesKey:
-                      description: Key in its data. Defaults to `values.yaml`.
+                      description: Key in its data, or in its `status.outputs`. Defaults to `values.yaml`.
                       maxLength: 253
                       minLength: 1
                       nullable: true
@@ -525,10 +724,22 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              outputs:
+                additionalProperties:
+                  type: string
+                description: >-
+                  What hooks have published for the applied release. Other Applications can use
+                  it in `settingsFrom`.
+                type: object
               pendingApproval:
                 description: The request that waits for an ApplicationApproval.
                 nullable: true
                 properties:
+                  attachments:
+                    description: If set, the request is for these attachments instead.
+                    items:
+                      type: string
+                    type: array
                   id:
                     description: Identifies the request, for `barbless approve --id`.
                     type: string
@@ -751,6 +962,13 @@ spec:
               Approves a package and its permissions for applications whose grant has
               `asApproved`.
             properties:
+              attachments:
+                description: |-
+                  Patches, hooks and extensions of an Application, each as `NAME@DIGEST`, in order. An approval that has any approves
+                  only them.
+                items:
+                  type: string
+                type: array
               namespaces:
                 description: Namespaces in which the package may be installed; `*` is a wildcard.
                 items:
@@ -819,6 +1037,9 @@ spec:
             - packageName
             - packageRepositoryName
             type: object
+            x-kubernetes-validations:
+            - message: approve permissions and attachments in separate objects
+              rule: "!(has(self.attachments) && has(self.permissions))"
         required:
         - spec
         title: ApplicationApproval
@@ -1546,10 +1767,22 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              outputs:
+                additionalProperties:
+                  type: string
+                description: >-
+                  What hooks have published for the applied release. Other Applications can use
+                  it in `settingsFrom`.
+                type: object
               pendingApproval:
                 description: The request that waits for an ApplicationApproval.
                 nullable: true
                 properties:
+                  attachments:
+                    description: If set, the request is for these attachments instead.
+                    items:
+                      type: string
+                    type: array
                   id:
                     description: Identifies the request, for `barbless approve --id`.
                     type: string

@@ -62,7 +62,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                 let Some(lifecycle) = Lifecycle::parse(other) else {
                     return Err(unknown(
                         &word,
-                        "a binding (`on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, \
+                        "a binding (`on_startup`, `before_helm`, `after_render`, `after_helm`, `before_delete_helm`, \
                          `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`, `validating`, \
                          `mutating`, `conversion`, `readiness`) or an option \
                          (`name`, `queue`, `order`, `allow_failure`, `rate_limit`)",

@@ -66,6 +66,7 @@ pub(crate) struct Conversion {
 pub(crate) enum Lifecycle {
     OnStartup,
     BeforeHelm,
+    AfterRender,
     AfterHelm,
     BeforeDeleteHelm,
     AfterDeleteHelm,
@@ -79,6 +80,7 @@ impl Lifecycle {
         Some(match word {
             "on_startup" => Self::OnStartup,
             "before_helm" => Self::BeforeHelm,
+            "after_render" => Self::AfterRender,
             "after_helm" => Self::AfterHelm,
             "before_delete_helm" => Self::BeforeDeleteHelm,
             "after_delete_helm" => Self::AfterDeleteHelm,
@@ -93,6 +95,7 @@ impl Lifecycle {
         match self {
             Self::OnStartup => "OnStartup",
             Self::BeforeHelm => "BeforeHelm",
+            Self::AfterRender => "AfterRender",
             Self::AfterHelm => "AfterHelm",
             Self::BeforeDeleteHelm => "BeforeDeleteHelm",
             Self::AfterDeleteHelm => "AfterDeleteHelm",
@@ -106,6 +109,7 @@ impl Lifecycle {
         match self {
             Self::OnStartup => "on-startup",
             Self::BeforeHelm => "before-helm",
+            Self::AfterRender => "after-render",
             Self::AfterHelm => "after-helm",
             Self::BeforeDeleteHelm => "before-delete-helm",
             Self::AfterDeleteHelm => "after-delete-helm",

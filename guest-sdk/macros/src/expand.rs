@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use syn::{Error, ItemFn, Result, ReturnType};
 
 use crate::attribute;
-use crate::declaration::{Binding, Declaration, Kubernetes, Labels, Projection};
+use crate::declaration::{Binding, Declaration, Kubernetes, Labels, Lifecycle, Projection};
 
 /// The custom section of the module.
 const SECTION: &str = "barbless-hooks";
@@ -223,6 +223,10 @@ fn build(declaration: &Declaration) -> TokenStream {
 
 fn build_binding(binding: &Binding) -> TokenStream {
     match binding {
+        // See `schedule-binding` in the contract.
+        Binding::Lifecycle(Lifecycle::AfterRender, order) => {
+            build_binding(&Binding::Schedule { name: "barbless:after-render".to_owned(), crontab: order.to_string() })
+        }
         Binding::Lifecycle(lifecycle, order) => {
             let variant = format_ident!("{}", lifecycle.variant());
             quote!(Binding::#variant(#order))

@@ -244,6 +244,10 @@ fn desired(application: &Application) -> Desired {
         // A loop that gets only `Desired` reads the options if this is not empty.
         desired.retry.push_str(&barbless_domain::values::digest(&release));
     }
+    let attachments = spec.attachments().fields;
+    if !attachments.is_empty() {
+        desired.retry.push_str(&barbless_domain::values::digest(&attachments.into()));
+    }
     if let Some(drift) = &spec.drift_detection {
         // A change of it starts a reconciliation, which sets up the watches.
         desired.retry.push_str(&barbless_domain::values::digest(&json!(drift)));
@@ -590,6 +594,7 @@ impl Cluster {
             if status.current_version.is_some() && status.last_applied_configuration.is_none() {
                 status.last_applied_configuration.clone_from(&before.last_applied_configuration);
                 status.urls.clone_from(&before.urls);
+                status.outputs.clone_from(&before.outputs);
             }
             // Somebody else may have brought the deletion further.
             if is_deleted && step_of(before) > step_of(&status) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::grant::approval::{Approval, ApprovalRequest};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use futures::{Stream, StreamExt as _};
@@ -24,16 +25,23 @@ fn approval_of(object: &Value) -> Option<Approval> {
     Approval::deserialize(&object["spec"]).ok().filter(|_| object["metadata"]["deletionTimestamp"].is_null())
 }
 
-fn name_of(request: &ApprovalRequest<'_>) -> String {
-    format!("{}.{}.{:.10}", request.application.namespace(), request.package, request.id())
+fn object_of(approval: &Approval, id: &str) -> Value {
+    let (gvk, name) = (gvk(), format!("{}.{}.{id:.10}", approval.namespaces.concat(), approval.package_name));
+    json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": name}, "spec": approval})
 }
 
 /// Internal. The ApplicationApproval of a request.
 #[doc(hidden)]
 #[must_use]
 pub fn approval_object(request: &ApprovalRequest<'_>) -> Value {
-    let (gvk, name) = (gvk(), name_of(request));
-    json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": name}, "spec": request.approval()})
+    object_of(&request.approval(), &request.id())
+}
+
+/// Internal. The ApplicationApproval of attachments.
+#[doc(hidden)]
+#[must_use]
+pub fn attachment_approval_object(request: &AttachmentRequest<'_>) -> Value {
+    object_of(&request.approval(), &request.id())
 }
 
 impl Cluster {
@@ -65,12 +73,27 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer, or another approval has that name.
     pub async fn approve(&self, request: &ApprovalRequest<'_>) -> Result<String, Error> {
-        let (object, spec) = (approval_object(request), request.approval());
-        let target = ObjectRef { gvk: gvk(), namespace: String::new(), name: name_of(request) };
+        self.create_approval(approval_object(request)).await
+    }
+
+    /// Internal. The same for attachments.
+    ///
+    /// # Errors
+    /// As [`Self::approve`].
+    #[doc(hidden)]
+    pub async fn approve_attachments(&self, request: &AttachmentRequest<'_>) -> Result<String, Error> {
+        self.create_approval(attachment_approval_object(request)).await
+    }
+
+    async fn create_approval(&self, object: Value) -> Result<String, Error> {
+        let name = crate::request::metadata(&object, "name").unwrap_or_default().to_owned();
+        let target = ObjectRef { gvk: gvk(), namespace: String::new(), name };
         let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
         if let Err(error) = self.create_in(&at, MANAGER, &object).await {
             // An earlier attempt may have succeeded.
-            if !error.is_already_exists() || self.get_in(&at).await?.as_ref().and_then(approval_of) != Some(spec) {
+            if !error.is_already_exists()
+                || self.get_in(&at).await?.as_ref().and_then(approval_of) != approval_of(&object)
+            {
                 return Err(error);
             }
         }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 mod approval;
+mod attachments;
 mod depends_on;
 mod drift;
 mod module;
@@ -135,6 +136,18 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = barbless_domain::settings_from::SOURCES_MAX))]
     pub settings_from: Vec<SettingsReference>,
+    /// Patches of the rendered objects, as in Kustomize. They need `attachments` in the grant, as do `hooks` and `extensions`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "attachments::patches")]
+    pub patches: Vec<Value>,
+    /// Scripts that run in the sandbox beside the package's own hooks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "attachments::hooks")]
+    pub hooks: Vec<Value>,
+    /// Packages with only hooks that run beside the package's own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "attachments::extensions")]
+    pub extensions: Vec<Value>,
     /// Applications that must be ready before this one is installed or upgraded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = barbless_domain::depends_on::DEPENDENCIES_MAX))]
@@ -274,6 +287,9 @@ pub struct ApplicationStatus {
     /// URLs of the application.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub urls: Vec<Url>,
+    /// What hooks have published for the applied release. Other Applications can use it in `settingsFrom`.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub outputs: std::collections::BTreeMap<String, String>,
     /// The current step of a deletion, from which a restarted operator or a new leader resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_step: Option<String>,

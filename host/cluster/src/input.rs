@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::event::Desired;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention, UnclaimedRelease};
@@ -18,7 +19,7 @@ use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::application::{MANAGER, reference};
-use crate::crd::{DeletionPolicy, GROUP, VERSION};
+use crate::crd::{ApplicationSpec, DeletionPolicy, GROUP, VERSION};
 use crate::request::{Target, annotation, metadata};
 use crate::{Cluster, Error, SeenApplication, harmless};
 
@@ -39,6 +40,22 @@ fn is_refusal(error: &Error) -> bool {
     matches!(error.code(), Some(400 | 403 | 422))
 }
 
+#[doc(hidden)]
+impl ApplicationSpec {
+    /// Internal. Its patches, hooks and extensions.
+    #[must_use]
+    pub fn attachments(&self) -> AttachmentSpec {
+        AttachmentSpec::of(&json!({"patches": self.patches, "hooks": self.hooks, "extensions": self.extensions}))
+    }
+
+    /// Internal. The same spec with these attachments.
+    #[must_use]
+    pub fn with_attachments(self, attachments: &AttachmentSpec) -> Self {
+        let list = |field: &str| attachments.fields.get(field).and_then(Value::as_array).cloned().unwrap_or_default();
+        Self { patches: list("patches"), hooks: list("hooks"), extensions: list("extensions"), ..self }
+    }
+}
+
 impl SeenApplication {
     /// Internal. Its options, without [`Cluster::retention`].
     #[doc(hidden)]
@@ -47,6 +64,7 @@ impl SeenApplication {
         let (annotations, spec) = (self.application.metadata.annotations.as_ref(), &self.application.spec);
         let mut options = ApplicationOptions::of(annotations.unwrap_or(&BTreeMap::new()), &json!(spec.drift_detection));
         options.release = ReleaseSpec::of(&json!(spec.release));
+        options.attachments = spec.attachments();
         options
     }
 
@@ -74,6 +92,7 @@ impl Cluster {
         let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
         let mut options = ApplicationOptions::of(&annotations, &object["spec"]["driftDetection"]);
         options.release = ReleaseSpec::of(&object["spec"]["release"]);
+        options.attachments = AttachmentSpec::of(&object["spec"]);
         if !id.is_module()
             && metadata(&object, "deletionTimestamp").is_some()
             && let Ok(seen) = crate::application::parse(&object)

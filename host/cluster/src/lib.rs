@@ -51,7 +51,7 @@ mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
 #[doc(hidden)]
-pub use approval::approval_object;
+pub use approval::{approval_object, attachment_approval_object};
 #[doc(inline)]
 pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 pub use capabilities::Capabilities;

@@ -8,7 +8,9 @@ use std::collections::{BTreeSet, VecDeque};
 use serde_json::Value;
 
 use crate::approval::APPROVE_DELETION;
+use crate::attachment::AttachmentSpec;
 use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
+use crate::configuration::Trust;
 use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::{Package, PackageType, Problem};
@@ -104,7 +106,9 @@ impl Review {
             let warnings = (new["spec"] != old["spec"]).then(|| warning.to_owned()).into_iter().collect();
             return Some(Decision { warnings, ..Decision::default() });
         }
-        (VersionId::of(new) == VersionId::of(old) && self.keeps_settings_of(old)).then(Decision::default)
+        let keeps_attachments = crate::attachment::FIELDS.iter().all(|field| new["spec"][field] == old["spec"][field]);
+        (VersionId::of(new) == VersionId::of(old) && self.keeps_settings_of(old) && keeps_attachments)
+            .then(Decision::default)
     }
 
     /// The field with which the request starts an adoption or changes what it will do, if any. Such a request needs access to
@@ -171,6 +175,17 @@ impl Review {
             }
         }
         decision
+    }
+
+    /// Internal. Refuses new attachments that are malformed, or that the grant denies whatever their content.
+    #[doc(hidden)]
+    pub fn check_attachments(&self, trust: Option<&Trust>, decision: &mut Decision) {
+        let spec = AttachmentSpec::of(&self.new["spec"]);
+        if self.old.as_ref().is_some_and(|old| AttachmentSpec::of(&old["spec"]) == spec) {
+            return;
+        }
+        let checked = spec.parse().and_then(|all| trust.map_or(Ok(()), |it| it.attachments().check_kinds(&all)));
+        checked.unwrap_or_else(|failure| decision.refuse("spec", failure));
     }
 
     /// A tool that dry-runs all its objects before it applies one would never create the PackageRepository. Changed settings

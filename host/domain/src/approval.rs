@@ -72,6 +72,8 @@ pub struct PendingPermissions {
     pub version: String,
     /// The permissions that it requests.
     pub permissions: Vec<Permission>,
+    /// If not empty, the request is for these attachments instead.
+    pub attachments: Vec<String>,
 }
 
 impl PendingDecision {

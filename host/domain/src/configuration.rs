@@ -6,6 +6,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::attachment::Extension;
+use crate::attachment::policy::{AllowedPackages, AttachmentMode, AttachmentPolicy};
 use crate::catalogue::LOCAL;
 use crate::external::http::{CaBundle, HostPattern, HttpGrant, HttpTransport, Network};
 use crate::grant::policy::{Enforcement, PodSecurity, Policy};
@@ -36,6 +38,7 @@ pub struct Configuration {
     pub unattended_deletion: bool,
     enforcement: Enforcement,
     allowed_packages: Vec<AllowedPackages>,
+    extensions: Vec<ExtensionRule>,
     modules: BTreeMap<String, Origin>,
     limits: LimitOverrides,
     grants: Vec<(Rule, LimitOverrides)>,
@@ -62,6 +65,7 @@ pub struct Trust {
     http: HttpGrant,
     http_transport: Box<HttpTransport>,
     policy: Policy,
+    attachments: Box<AttachmentPolicy>,
     default_limits: LimitOverrides,
     granted_limits: LimitOverrides,
     /// The ServiceAccount as which its objects are read and written; the operator's own if absent. It is in the namespace of
@@ -75,7 +79,24 @@ impl Trust {
     #[must_use]
     pub fn as_confirmed(pod_security: PodSecurity) -> Self {
         let policy = Policy { enforcement: Enforcement::Enforce, pod_security, ..Policy::default() };
-        Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, ..Self::default() }
+        let attachments = Box::new(AttachmentPolicy::unrestricted());
+        Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, attachments, ..Self::default() }
+    }
+
+    /// Internal. Which attachments the application may have, and which it must have.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn attachments(&self) -> &AttachmentPolicy {
+        &self.attachments
+    }
+
+    /// Internal. What an attachment is trusted with besides its permissions: nothing that this grant adds to the defaults.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_attachments(&self) -> Self {
+        let Policy { enforcement, pod_security, .. } = self.policy;
+        let policy = Policy { enforcement, pod_security: pod_security.max(PodSecurity::Baseline), ..Policy::default() };
+        Self { policy, default_limits: self.default_limits.clone(), ..Self::default() }
     }
 
     /// The grant for a package that asks for this. If it [needs approval](Self::needs_approval), check that first.
@@ -157,8 +178,10 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 15] = [
+        const KEYS: [&str; 17] = [
             "asRequested",
+            "attachments",
+            "attachmentPermissions",
             "permissions",
             "interfaces",
             "extraInterfaces",
@@ -209,16 +232,18 @@ struct File {
     limits: Option<Value>,
     enforcement: Option<Value>,
     allowed_packages: Option<Vec<Value>>,
+    extensions: Option<Vec<Value>>,
     modules: Option<Vec<Value>>,
 }
 
-/// A namespace that such rules select may install only what one of them lists.
+/// Extensions that all applications of a selection get.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
-struct AllowedPackages {
-    namespaces: Vec<String>,
+struct ExtensionRule {
     packages: Vec<String>,
     repositories: Option<Vec<String>>,
+    namespaces: Option<Vec<String>>,
+    attach: Vec<Extension>,
 }
 
 #[derive(Default, Deserialize)]
@@ -265,6 +290,10 @@ struct Rule {
     take_over_from: Vec<String>,
     #[serde(default)]
     depends_on_namespaces: Vec<String>,
+    #[serde(default)]
+    attachments: AttachmentMode,
+    #[serde(default)]
+    attachment_permissions: Vec<Permission>,
     service_account: Option<String>,
     limits: Option<Value>,
 }
@@ -278,6 +307,12 @@ impl Rule {
                 external_ips: self.external_ips,
                 is_excluded: false,
             },
+            attachments: Box::new(AttachmentPolicy {
+                mode: self.attachments,
+                permissions: self.attachment_permissions,
+                is_package_approved: self.as_approved,
+                ..AttachmentPolicy::default()
+            }),
             as_requested: self.as_requested,
             as_approved: self.as_approved,
             across_namespaces: self.as_requested && !self.modules.is_empty(),
@@ -348,9 +383,13 @@ impl Configuration {
                 let why = "cannot be combined with `asRequested` or `modules`";
                 reading.refuse(&format!("/grants/{index}/asApproved"), &why);
             }
+            if rule.attachments != AttachmentMode::Denied && !rule.modules.is_empty() {
+                reading.refuse(&format!("/grants/{index}/attachments"), &"only applications have attachments");
+            }
             let limits = reading.limits(&format!("/grants/{index}/limits"), rule.limits.as_ref());
             grants.push((rule, limits));
         }
+        let extensions = reading.extensions(&file.extensions.unwrap_or_default());
         let modules = reading.modules(&file.modules.unwrap_or_default());
         if reading.problems.is_empty() {
             Ok(Self {
@@ -358,6 +397,7 @@ impl Configuration {
                 unattended_deletion,
                 enforcement,
                 allowed_packages,
+                extensions,
                 modules,
                 limits,
                 grants,
@@ -395,10 +435,10 @@ impl Configuration {
         &self.modules
     }
 
-    /// Whether any grant has `asApproved`.
+    /// Whether any grant has `asApproved`, or allows attachments.
     #[must_use]
     pub fn uses_approvals(&self) -> bool {
-        self.grants.iter().any(|(rule, _)| rule.as_approved)
+        self.grants.iter().any(|(rule, _)| rule.as_approved || rule.attachments != AttachmentMode::Denied)
     }
 
     /// Which violations of the policy are denied.
@@ -410,15 +450,19 @@ impl Configuration {
     /// What the first rule that matches says of an application.
     #[must_use]
     pub fn trust(&self, repository: &str, package: &str, namespace: &str) -> Trust {
-        let selects = |packages: &[String], repositories: &Option<Vec<String>>| {
-            any(packages, package) && repositories.as_ref().is_none_or(|it| any(it, repository))
+        let selects = |packages: &[String], repositories: &Option<Vec<String>>, namespaces: &Option<Vec<String>>| {
+            let lists = [(repositories, repository), (namespaces, namespace)];
+            any(packages, package) && lists.iter().all(|(list, name)| list.as_ref().is_none_or(|it| any(it, name)))
         };
-        let mut trust = self.first(|rule| {
-            selects(&rule.packages, &rule.repositories) && rule.namespaces.as_ref().is_none_or(|it| any(it, namespace))
-        });
-        let mut rules = self.allowed_packages.iter().filter(|rule| any(&rule.namespaces, namespace)).peekable();
-        trust.policy.is_excluded =
-            rules.peek().is_some() && !rules.any(|rule| selects(&rule.packages, &rule.repositories));
+        let mut trust = self.first(|rule| selects(&rule.packages, &rule.repositories, &rule.namespaces));
+        let rules =
+            Vec::from_iter(self.allowed_packages.iter().filter(|rule| any(&rule.namespaces, namespace)).cloned());
+        trust.policy.is_excluded = !rules.is_empty() && !rules.iter().any(|rule| rule.lists(repository, package));
+        if trust.attachments.mode != AttachmentMode::Denied {
+            trust.attachments.allowed_packages = rules;
+        }
+        let rules = self.extensions.iter().filter(|rule| selects(&rule.packages, &rule.repositories, &rule.namespaces));
+        trust.attachments.required = rules.flat_map(|rule| rule.attach.clone()).collect();
         trust
     }
 
@@ -479,6 +523,23 @@ impl Reading<'_> {
         None
     }
 
+    fn extensions(&mut self, entries: &[Value]) -> Vec<ExtensionRule> {
+        let (mut rules, mut names) = (Vec::new(), BTreeSet::new());
+        for (index, entry) in entries.iter().enumerate() {
+            let Some(rule) = self.part::<ExtensionRule>(&format!("/extensions/{index}"), entry) else { continue };
+            for (position, extension) in rule.attach.iter().enumerate() {
+                let pointer = format!("/extensions/{index}/attach/{position}");
+                if let Err(bad) = dns_label("name", extension.name()) {
+                    self.refuse(&pointer, &bad);
+                } else if !names.insert(extension.name().to_owned()) {
+                    self.refuse(&pointer, &"another extension has this name; give one of them another `name`");
+                }
+            }
+            rules.push(rule);
+        }
+        rules
+    }
+
     fn modules(&mut self, entries: &[Value]) -> BTreeMap<String, Origin> {
         let mut modules = BTreeMap::new();
         for (index, entry) in entries.iter().enumerate() {
@@ -527,8 +588,8 @@ impl Reading<'_> {
             return self.problems.push(problem.hint("see docs/operating/grants.md"));
         }
         self.problems.push(problem.hint(format!(
-            "the file has `kind: {KIND}`, `platform`, `modules`, `grants`, `enforcement`, `allowedPackages`, `limits` \
-             and `unattendedDeletion`: see docs/operating/operator.md"
+            "the file has `kind: {KIND}`, `platform`, `modules`, `grants`, `enforcement`, `allowedPackages`, `extensions`, \
+             `limits` and `unattendedDeletion`: see docs/operating/operator.md"
         )));
     }
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::approval::PendingDecision;
+use crate::attachment::owner;
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage};
@@ -258,13 +259,16 @@ pub struct Loaded {
 }
 
 impl Loaded {
-    /// The hooks of a stage: by order, then by name.
+    /// The hooks of a stage: by order, then by name. Those of each attachment follow those of the package.
     #[must_use]
     pub fn hooks_at(&self, stage: Stage) -> Vec<String> {
-        let mut found: Vec<(i32, &str)> =
-            self.hooks.iter().filter_map(|hook| Some((hook.order_at(stage)?, hook.name.as_str()))).collect();
-        found.sort_unstable();
-        found.into_iter().map(|(_, name)| name.to_owned()).collect()
+        let mut all = Vec::new();
+        for hooks in self.hooks.chunk_by(|a, b| owner(&a.name) == owner(&b.name)) {
+            let mut found = Vec::from_iter(hooks.iter().filter_map(|hook| Some((hook.order_at(stage)?, &hook.name))));
+            found.sort_unstable();
+            all.extend(found.into_iter().map(|(_, name)| name.clone()));
+        }
+        all
     }
 }
 

@@ -40,6 +40,8 @@ pub struct Authority<'a> {
     pub approval: Option<(ApprovalRequest<'a>, &'a [Approval])>,
     /// The result of verifying the version with today's keys.
     pub signature: Result<(), Failure>,
+    /// The verdict on the attachments that the objects were made with, under today's grant, approvals and keys.
+    pub attachments: Result<(), Failure>,
 }
 
 /// What was found while the plan was made.
@@ -151,7 +153,9 @@ pub fn admit(
 ) -> Result<AdmittedPlan, Answer> {
     let authorization = authorize(&plan, authority, findings).map_err(|failure| {
         // A requested rollback must not stay queued, and start by itself when the version is approved for another reason.
-        let is_revoked = failure.reason == AWAITING_APPROVAL || is_unverified(&failure);
+        let is_revoked = failure.reason == AWAITING_APPROVAL
+            || is_unverified(&failure)
+            || authority.attachments.as_ref().is_err_and(|it| it.retry_after_ms.is_none());
         if is_revoked && plan.action == ReleaseAction::Rollback {
             Answer::Refused(failure)
         } else {
@@ -216,6 +220,7 @@ pub fn authorize(plan: &Plan, authority: &Authority<'_>, findings: &PlanFindings
         return Ok(Authorization { exemptions, ..Authorization::default() });
     }
     authority.signature.clone()?;
+    authority.attachments.clone()?;
     if let Some((request, approvals)) = &authority.approval {
         request.check(authority.version, approvals)?;
     }

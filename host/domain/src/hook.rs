@@ -13,6 +13,10 @@ pub use policy::{FailurePolicy, QueuedBinding, READINESS};
 
 /// Queue of a hook that names none.
 pub const DEFAULT_QUEUE: &str = "main";
+/// The snapshot with the rendered objects, in a run at [`Stage::AfterRender`]. No binding can have this name.
+pub const RENDERED_SNAPSHOT: &str = "barbless:rendered";
+/// The snapshot whose one item says whether a lifecycle run belongs to an installation, an upgrade or a rollback.
+pub const RELEASE_SNAPSHOT: &str = "barbless:release";
 
 /// A moment in the life of an application at which hooks run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -32,11 +36,13 @@ pub enum Stage {
     BeforeAll,
     /// After a converge ran the modules; for global hooks.
     AfterAll,
+    /// Between rendering and the plan. The operations of such a run edit the rendered objects.
+    AfterRender,
 }
 
 impl Stage {
     /// All of them.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::OnStartup,
         Self::BeforeHelm,
         Self::AfterHelm,
@@ -44,7 +50,14 @@ impl Stage {
         Self::AfterDeleteHelm,
         Self::BeforeAll,
         Self::AfterAll,
+        Self::AfterRender,
     ];
+
+    /// Whether a run of an application's hook has [`RELEASE_SNAPSHOT`]. An `afterRender` run must not depend on it.
+    #[must_use]
+    pub fn knows_release(self) -> bool {
+        matches!(self, Self::OnStartup | Self::BeforeHelm | Self::AfterHelm)
+    }
 
     /// The word that users know, for example `beforeHelm`.
     #[must_use]
@@ -57,6 +70,7 @@ impl Stage {
             Self::AfterDeleteHelm => "afterDeleteHelm",
             Self::BeforeAll => "beforeAll",
             Self::AfterAll => "afterAll",
+            Self::AfterRender => "afterRender",
         }
     }
 }

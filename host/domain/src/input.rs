@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::approval::{APPROVE_DELETION, approved_id};
+use crate::attachment::AttachmentSpec;
 use crate::depends_on::DependencyStatus;
 use crate::drift::DriftPolicy;
 use crate::event::{Desired, Failure};
@@ -38,6 +39,8 @@ pub struct ApplicationOptions {
     pub drift: Option<DriftPolicy>,
     /// `spec.release`.
     pub release: ReleaseSpec,
+    /// `spec.patches`, `spec.hooks` and `spec.extensions`.
+    pub attachments: AttachmentSpec,
     /// The state of each entry of `spec.dependsOn`. Only the operator evaluates them, so nothing else waits.
     pub dependencies: Vec<DependencyStatus>,
     /// The ID in [`APPROVE_DELETION`].
@@ -64,6 +67,7 @@ impl ApplicationOptions {
         Self {
             drift: DriftPolicy::of(drift_detection),
             release: ReleaseSpec::default(),
+            attachments: AttachmentSpec::default(),
             dependencies: Vec::new(),
             deletion_approval: annotations.get(APPROVE_DELETION).map(|it| approved_id(it).to_owned()),
             rotations: rendering::rotation_requests(annotations),

@@ -9,6 +9,8 @@
 
 pub mod admission;
 pub mod approval;
+#[doc(hidden)]
+pub mod attachment;
 pub mod catalogue;
 pub mod configuration;
 pub mod converge;

@@ -35,6 +35,7 @@ mod drift_correction;
 mod freeze;
 mod hooks;
 pub mod inspect;
+mod not_yet;
 mod operations;
 mod readiness;
 mod rollout;
@@ -53,6 +54,7 @@ use turn::Turns;
 pub(crate) use answers::again_and_again;
 pub use hooks::NOT_SYNCHRONISED;
 pub(crate) use hooks::not_synchronised;
+pub(crate) use not_yet::WaitingHook;
 pub use rollout::Rollout;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 pub use turn::{Order, Turn};
@@ -435,6 +437,7 @@ impl App {
         let new = Arc::new(input.desired);
         let old = self.desired.replace(Arc::clone(&new));
         let is_release_changed = self.options.release != input.options.release;
+        let has_other_attachments = self.options.attachments != input.options.attachments;
         self.options = Arc::new(input.options);
         if self.options.drift.is_none() {
             self.facts.edited.clear();
@@ -481,8 +484,9 @@ impl App {
         if old.retry != new.retry || old.generation != new.generation {
             self.recheck_at = Some(now);
             self.corrections.reset();
+            self.facts.waiting = None;
         }
-        if old.version != new.version {
+        if old.version != new.version || has_other_attachments {
             self.begin_update(Cause::UpdateStarted, now, out);
         } else if old.settings != new.settings {
             self.reschedule(Cause::SettingsChanged, now, out);

@@ -52,6 +52,8 @@ mod status;
 #[cfg(test)]
 mod tests;
 pub mod tracking;
+#[doc(hidden)]
+pub mod transition;
 mod unchanged;
 mod unquoted;
 mod workload;
@@ -59,6 +61,8 @@ mod workload;
 #[doc(hidden)]
 pub use accept::assumed_scope;
 pub use accept::belongs_to_host;
+#[doc(hidden)]
+pub use accept::defined_kinds;
 pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
 pub use digest::digest;
 pub use directives::{
@@ -69,6 +73,8 @@ pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort_hooks};
+#[doc(hidden)]
+pub use identity::AppliedAttachments;
 pub use identity::ReleaseIdentity;
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
@@ -118,6 +124,18 @@ pub struct Rendered {
     pub object: Value,
     /// Template that rendered it, for messages.
     pub source: String,
+}
+
+/// Internal. Replaces each valid `List` by its items.
+#[doc(hidden)]
+#[must_use]
+pub fn without_lists(rendered: Vec<Rendered>) -> Vec<Rendered> {
+    let expanded = rendered.into_iter().flat_map(|one| {
+        let mut problems = Vec::new();
+        let items = one.object.get("items").map(|_| accept::expand_lists(vec![one.clone()], &mut problems));
+        items.filter(|_| problems.is_empty()).unwrap_or_else(|| vec![one])
+    });
+    expanded.collect()
 }
 
 /// What is done to a release.

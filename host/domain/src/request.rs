@@ -115,7 +115,13 @@ impl Requests {
             }
         });
         let named = text(SKIP_HOOKS).unwrap_or_default().split(',').map(str::trim).filter(|name| !name.is_empty());
-        let skip_hooks: BTreeSet<String> = named.map(str::to_owned).collect();
+        let (attached, skip_hooks): (BTreeSet<String>, BTreeSet<String>) =
+            named.map(str::to_owned).partition(|name| crate::attachment::owner(name).is_some());
+        if let Some(name) = attached.first() {
+            let failure = Code::NoSuchHook.failure(format!("'{name}' belongs to an attachment, and cannot be skipped"));
+            let failure = failure.hint("remove the attachment instead");
+            refused.push(RefusedRequest { place: SKIP_HOOKS.to_owned(), failure });
+        }
         Self {
             skip_delete_hooks,
             skip_hooks: skip_hooks.into_iter().collect(),

@@ -333,10 +333,16 @@ impl RunEnd {
         matches!(self, Self::Ok)
     }
 
-    /// Whether it failed. What was stopped from outside has done neither.
+    /// Whether it failed. A run that was stopped from outside, or answered "not yet", has done neither.
     #[must_use]
     pub fn is_failure(&self) -> bool {
-        !matches!(self, Self::Ok | Self::Cancelled { .. })
+        !matches!(self, Self::Ok | Self::Cancelled { .. }) && !self.is_not_yet()
+    }
+
+    /// Whether the hook asked to run again later.
+    #[must_use]
+    pub fn is_not_yet(&self) -> bool {
+        matches!(self, Self::HookError(error) if error.code == Code::HookNotYet)
     }
 
     /// Stable reason in PascalCase, for conditions, events and metrics.
@@ -344,6 +350,7 @@ impl RunEnd {
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Ok => "Succeeded",
+            Self::HookError(_) if self.is_not_yet() => Code::HookNotYet.as_str(),
             Self::HookError(_) => Code::HookError.as_str(),
             Self::Trap { panic: Some(_), .. } => Code::HookPanicked.as_str(),
             Self::Trap { .. } => Code::HookTrapped.as_str(),
@@ -365,6 +372,7 @@ impl fmt::Display for RunEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ok => f.write_str("succeeded"),
+            Self::HookError(error) if self.is_not_yet() => write!(f, "not yet: {}", error.message),
             Self::HookError(error) => write!(f, "{}: {}", error.code, error.message),
             Self::Trap { panic: Some(panic), .. } => write!(f, "panicked at {}: {}", panic.location, panic.message),
             Self::Trap { message, .. } => write!(f, "trapped: {message}"),

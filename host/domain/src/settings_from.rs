@@ -1,4 +1,4 @@
-//! `spec.settingsFrom`: settings from Secrets and ConfigMaps. No error here quotes their contents.
+//! `spec.settingsFrom`: settings from Secrets, ConfigMaps and outputs of Applications. No error here quotes their contents.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,6 +9,7 @@ use crate::event::Failure;
 use crate::identity::{Gvk, ObjectRef};
 use crate::package::document::{Document, join};
 use crate::reason::Code;
+use crate::sensitive::REDACTED;
 use crate::values::merge;
 
 /// The field of an Application.
@@ -24,7 +25,7 @@ const INVALID: &str = Code::SettingsSourceInvalid.as_str();
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct SettingsSource {
-    /// `Secret` or `ConfigMap`.
+    /// `Secret`, `ConfigMap` or `Application`.
     pub kind: String,
     /// The name of the object.
     pub name: String,
@@ -57,10 +58,15 @@ impl SettingsSource {
         self.kind == "Secret"
     }
 
+    fn is_application(&self) -> bool {
+        self.kind == "Application"
+    }
+
     /// The object that it names.
     #[must_use]
     pub fn object(&self, namespace: &str) -> ObjectRef {
-        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: self.kind.clone() };
+        let (group, version) = if self.is_application() { ("deckhouse.io", "v1alpha1") } else { ("", "v1") };
+        let gvk = Gvk { group: group.to_owned(), version: version.to_owned(), kind: self.kind.clone() };
         ObjectRef { gvk, namespace: namespace.to_owned(), name: self.name.clone() }
     }
 
@@ -112,13 +118,23 @@ impl SettingsSource {
     fn text(&self, object: &Value) -> Result<String, Failure> {
         self.check_allowed(object)?;
         let key = self.key();
-        let text = match (object["data"][key].as_str(), object["binaryData"][key].as_str()) {
+        let data = if self.is_application() { &object["status"]["outputs"] } else { &object["data"] };
+        let text = match (data[key].as_str(), object["binaryData"][key].as_str()) {
+            (Some(text), _) if self.is_application() && text.contains(REDACTED) => {
+                let failure = self.failure(INVALID, &format!("output '{key}' has a secret, which is redacted"));
+                return Err(failure.hint("read it from a Secret"));
+            }
             (Some(text), _) if !self.is_secret() => text.to_owned(),
             (Some(encoded), _) | (_, Some(encoded)) => {
                 let decoded = STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
                 decoded.ok_or_else(|| {
                     self.failure(INVALID, &format!("key '{key}' is not UTF-8")).hint("save it as UTF-8")
                 })?
+            }
+            (None, None) if self.is_application() => {
+                return Err(self
+                    .failure(Code::SettingsSourceNotFound.as_str(), &format!("it has no output '{key}'"))
+                    .hint("wait until its hooks have set it, or set valuesKey to a key of its status.outputs"));
             }
             (None, None) => {
                 return Err(self

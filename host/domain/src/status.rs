@@ -542,7 +542,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
         return make("Pending", progress(app), None);
     }
     match facts.unhealthy() {
-        _ if facts.manifests != Condition::True => make("Updating", progress(app), None),
+        _ if facts.manifests != Condition::True || app.waiting_hook().is_some() => {
+            make("Updating", progress(app), None)
+        }
         Some(Unhealthy { reason: facts::WAIT_FOR_READINESS, message, .. }) => make("Updating", message, None),
         Some(Unhealthy { message, tip, .. }) => make("Degraded", message, tip),
         None => match &facts.held {
@@ -571,6 +573,9 @@ pub(crate) fn progress(app: &App) -> String {
     }
     if app.is_waiting_for_dependencies() {
         return "waiting for the Applications in spec.dependsOn".to_owned();
+    }
+    if let Some(message) = app.waiting_hook() {
+        return message.to_owned();
     }
     if let Some(other) = &app.facts().held_up_by {
         return format!("{HELD_UP_BY}module/{other}");

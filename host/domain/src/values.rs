@@ -12,6 +12,7 @@
 //! changes it, and it is not among the changes that are stored.
 
 mod helm;
+mod outputs;
 mod overrides;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -137,7 +138,7 @@ impl Patches {
     /// Applies all of them to the layers below. What cannot be applied any more, because something that is no object
     /// stands in its way, is left out.
     fn apply(&self, document: &mut Value) {
-        for entry in &self.entries {
+        for entry in self.entries.iter().filter(|it| outputs::name(&it.change).is_none()) {
             let ValuesChange { pointer, value } = &entry.change;
             let Some((last, way)) = segments(pointer).and_then(|mut path| path.pop().map(|last| (last, path))) else {
                 continue;
@@ -530,6 +531,10 @@ impl Values {
         let mut values = Value::clone(&self.own.values);
         let mut patches = self.patches.clone();
         for change in changes {
+            if outputs::name(change).is_some() {
+                patches.store_output(hook, change);
+                continue;
+            }
             match apply(&mut values, change) {
                 Ok(Some(stored)) => {
                     patches.store(hook, &stored);
@@ -548,6 +553,7 @@ impl Values {
         let base = base(&self.package, &self.settings, &self.own.settings)?;
         patches.compact(&base);
         patches.forget_unused_digests();
+        patches.check_outputs()?;
         if patches.entries.len() > CHANGES_MAX {
             let message = format!("hooks have changed more than {CHANGES_MAX} paths");
             let problem = Problem::new(Code::TooManyChanges.as_str(), VALUES, "", message);
@@ -579,6 +585,9 @@ impl Values {
 
     /// Why a change cannot be made whatever the document is.
     fn refuse(&self, change: &ValuesChange, may_hide_settings: bool) -> Option<Problem> {
+        if let Some(name) = outputs::name(change) {
+            return outputs::refuse(name, change.value.as_ref(), is_module(&self.package));
+        }
         let at = |reason: &str, message: String| Problem::new(reason, VALUES, &change.pointer, message);
         let Some(path) = segments(&change.pointer).filter(|path| path.len() <= POINTER_SEGMENTS) else {
             let message =

@@ -4,6 +4,7 @@ pub mod chart;
 pub mod chart_files;
 mod checkout;
 pub mod credentials;
+pub mod extensions;
 pub mod platform;
 pub mod scripts;
 

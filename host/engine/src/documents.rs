@@ -41,6 +41,15 @@ impl Redacted {
         Self(secrets.mask_documents(None, Some(&json!(document))).1.unwrap_or_default())
     }
 
+    /// The attachments keep their text. Their author chooses the secrets too, and could hide code from the review.
+    pub fn approval(plan: &ApprovalPlan, secrets: &Secrets) -> Self {
+        let mut redacted = Self::new(plan, secrets);
+        if !plan.attachments.is_empty() {
+            redacted.0["attachments"] = json!(plan.attachments);
+        }
+        redacted
+    }
+
     /// A [`List`] of documents, each of which was redacted with the secrets of its own application.
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         Self(Value::from_iter([("items", Value::from_iter(items.into_iter().map(Self::into_json)))]))

@@ -7,7 +7,7 @@
 //! | `environment` | the configuration, the shared services, notices and Events |
 //! | `records` | reads release records |
 //! | `gate` | collects what the grant, the policy and approvals decide on |
-//! | `package` | loads the package and computes its values |
+//! | `package` | loads the package and its attachments, and computes its values |
 //! | `templates` | renders a chart |
 //! | `bindings` | watches, schedules and snapshots |
 //! | `hooks` | runs a hook and applies its operations |

@@ -204,12 +204,18 @@ impl Webhook {
             };
             let package = found.clone().map(|(package, _)| package);
             let facts = Facts { package, platform: fleet.platform_for(&id), neighbours, removing };
+            let trust = version
+                .as_ref()
+                .ok()
+                .map(|it| fleet.configuration().borrow().trust(it.repository(), it.package(), id.namespace()));
             let decide = move || {
                 let redactor = Redactor::default();
                 for object in review.old.iter().chain([&review.new]) {
                     redactor.add_settings(&object["spec"]["settings"], facts.package.as_ref().ok());
                 }
-                Ok((review.decide(&facts), redactor, held))
+                let mut decision = review.decide(&facts);
+                review.check_attachments(trust.as_ref(), &mut decision);
+                Ok((decision, redactor, held))
             };
             let (mut decision, redactor, held) = bounded(&self.threads, decide).await?;
             decision.violations.extend(access.violations);

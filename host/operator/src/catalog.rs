@@ -18,6 +18,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
+use barbless_engine::bundle::extensions::Repositories;
 use barbless_engine::process::blocking;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -317,6 +318,12 @@ impl Catalogue {
 
     fn changed(&self) {
         self.0.changes.send_modify(|count| *count += 1);
+    }
+}
+
+impl Repositories for Catalogue {
+    fn bundles(&self, repository: &str, package: &str) -> Arc<dyn Bundles> {
+        Self::bundles(self, Some(repository).filter(|it| *it != LOCAL), package)
     }
 }
 

@@ -291,6 +291,10 @@ struct Looked {
 
 impl Tools {
     fn look(&self, mut wasm: Vec<u8>, limits: &GuestLimits) -> Result<Looked, LoadError> {
+        if let Some(whole) = crate::javascript::completed(&wasm) {
+            let digest = format!("sha256:{}", hex::encode(Sha256::digest(&wasm)));
+            return Ok(Looked { digest, ..self.look(whole, limits)? });
+        }
         let scan = inspect::scan(&wasm, limits)?;
         let split = script::split(&wasm).map(|(interpreter, source)| (interpreter.len(), Arc::<[u8]>::from(source)));
         let section = split.as_ref().map(|(at, _)| wasm.split_off(*at)).unwrap_or_default();

@@ -127,6 +127,9 @@ pub(crate) type ProjectResults = (Result<String, String>,);
 pub(crate) type AssessParams = (String,);
 pub(crate) type AssessResults = (Option<WitHealth>,);
 
+/// The name of the schedule that stands for `afterRender`.
+const AFTER_RENDER: &str = "barbless:after-render";
+
 /// Makes the context of a run.
 pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
     wit::Context {
@@ -138,6 +141,7 @@ pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
             domain::Trigger::Lifecycle(domain::Stage::AfterDeleteHelm) => wit::Trigger::AfterDeleteHelm,
             domain::Trigger::Lifecycle(domain::Stage::BeforeAll) => wit::Trigger::BeforeAll,
             domain::Trigger::Lifecycle(domain::Stage::AfterAll) => wit::Trigger::AfterAll,
+            domain::Trigger::Lifecycle(domain::Stage::AfterRender) => wit::Trigger::Schedule(AFTER_RENDER.to_owned()),
             domain::Trigger::Schedule(name) => wit::Trigger::Schedule(name.clone()),
             domain::Trigger::Synchronization(names) => wit::Trigger::Synchronization(names.clone()),
             domain::Trigger::Events(changes) => wit::Trigger::Events(changes.iter().map(change).collect()),
@@ -188,9 +192,10 @@ fn binding(binding: wit::Binding) -> domain::Binding {
         wit::Binding::AfterDeleteHelm(order) => Binding::Lifecycle { stage: Stage::AfterDeleteHelm, order },
         wit::Binding::BeforeAll(order) => Binding::Lifecycle { stage: Stage::BeforeAll, order },
         wit::Binding::AfterAll(order) => Binding::Lifecycle { stage: Stage::AfterAll, order },
-        wit::Binding::Schedule(schedule) => {
-            Binding::Schedule(domain::ScheduleBinding { name: schedule.name, crontab: schedule.crontab })
-        }
+        wit::Binding::Schedule(wit::ScheduleBinding { name, crontab }) => match crontab.parse() {
+            Ok(order) if name == AFTER_RENDER => Binding::Lifecycle { stage: Stage::AfterRender, order },
+            _ => Binding::Schedule(domain::ScheduleBinding { name, crontab }),
+        },
         wit::Binding::Kubernetes(kubernetes) => Binding::Kubernetes(kubernetes_binding(kubernetes)),
         wit::Binding::Validating(webhook) => Binding::Validating(admission_binding(webhook)),
         wit::Binding::Mutating(webhook) => Binding::Mutating(admission_binding(webhook)),

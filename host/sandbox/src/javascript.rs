@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use crate::script;
+
+const EMPTY_COMPONENT: &[u8] = b"\0asm\x0d\0\x01\0";
+
 /// The interpreter. All components that [`component`] makes share its machine code.
 pub const INTERPRETER: &[u8] = include_bytes!("../quickjs/quickjs.wasm");
 
@@ -13,7 +17,24 @@ pub const INTERPRETER: &[u8] = include_bytes!("../quickjs/quickjs.wasm");
 /// Nothing is parsed here: a syntax error is reported when the component is loaded.
 #[must_use]
 pub fn component(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> Vec<u8> {
+    script::attach(INTERPRETER, program(scripts, libraries).as_bytes())
+}
+
+/// The same without a copy of the interpreter. It runs on the interpreter of the host that loads it, so it is not for
+/// publishing.
+#[must_use]
+pub fn without_interpreter(scripts: &[(&str, &str)]) -> Vec<u8> {
+    script::attach(EMPTY_COMPONENT, program(scripts, &[]).as_bytes())
+}
+
+/// The whole component for a result of [`without_interpreter`].
+pub(crate) fn completed(component: &[u8]) -> Option<Vec<u8>> {
+    let (interpreter, source) = script::split(component)?;
+    (interpreter == EMPTY_COMPONENT).then(|| script::attach(INTERPRETER, source))
+}
+
+fn program(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> String {
     let files = BTreeMap::from_iter(libraries.iter().chain(scripts).copied());
     let scripts = Vec::from_iter(scripts.iter().map(|(path, _)| path));
-    crate::script::attach(INTERPRETER, json!({"scripts": scripts, "files": files}).to_string().as_bytes())
+    json!({"scripts": scripts, "files": files}).to_string()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use barbless_domain::attachment::declared_name;
 use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::grant::{Denial, Interface};
 use barbless_domain::limits::GuestLimits;
@@ -223,7 +224,8 @@ impl Prepared {
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
         let context = contract::context(input);
         // There is one collector; its number says nothing.
-        let (result,) = function.call_async(store, (&input.hook, &context, Resource::new_borrow(0))).await?;
+        let (result,) =
+            function.call_async(store, (declared_name(&input.hook), &context, Resource::new_borrow(0))).await?;
         Ok(result.map_or_else(outcome::hook_error, |()| RunEnd::Ok))
     }
 
@@ -260,7 +262,7 @@ impl Prepared {
     pub async fn project(&self, hook: &str, binding: &str, object: &Value) -> CallOutcome<Value> {
         const EXPORT: &str = "filter";
         let text = object.to_string();
-        let params = (hook.to_owned(), binding.to_owned(), text);
+        let params = (declared_name(hook).to_owned(), binding.to_owned(), text);
         let outcome = self.call::<_, ProjectResults>(EXPORT, self.linked.exports.project, Access::Log, params).await;
         outcome.and_then(|(projection,)| match projection {
             Ok(text) => serde_json::from_str(&text).map_err(|error| CallError::Ended {

@@ -90,8 +90,9 @@ pub(crate) async fn run(
     let failed = |code: &str, message| {
         hook_error(HookError { code: code.to_owned(), message, hint: None, retry_after_ms: None })
     };
-    let index = (0..).zip(component.process_names()).find_map(|(index, name)| (*name == input.hook).then_some(index));
-    let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == input.hook)) else {
+    let wanted = barbless_domain::attachment::declared_name(&input.hook);
+    let index = (0..).zip(component.process_names()).find_map(|(index, name)| (name == wanted).then_some(index));
+    let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == wanted)) else {
         return Ok(failed(Code::HookNotFound.as_str(), format!("the component has no hook '{}'", input.hook)));
     };
     let request = match Request::new(index, hook, input, options, store.data().limits.memory_bytes) {
@@ -100,8 +101,9 @@ pub(crate) async fn run(
     };
     let function = instance.get_typed_func::<(Request,), (Response,)>(&mut *store, export)?;
     let (response,) = function.call_async(&mut *store, (request,)).await?;
-    response.collect(store.data_mut(), input, options)?;
-    Ok(response.error.map_or(RunEnd::Ok, |message| failed(Code::HookProgramFailed.as_str(), message)))
+    let not_yet = response.collect(store.data_mut(), input, options)?;
+    let error = response.error.map(|message| failed(Code::HookProgramFailed.as_str(), message));
+    Ok(error.or(not_yet.map(hook_error)).unwrap_or(RunEnd::Ok))
 }
 
 /// The key below which a module's hooks see its values. An application's values are the whole document.

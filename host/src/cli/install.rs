@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_engine::flags::duration;
 use clap::{Args, ValueEnum};
 
-use super::{ChartSource, Connection, ValueFlags};
+use super::{AttachFlags, ChartSource, Connection, ValueFlags};
 
 const WITH_OPERATOR: &str = "With an operator";
 const WITHOUT_OPERATOR: &str = "Without an operator";
@@ -97,6 +97,9 @@ pub struct Install {
     /// Its values.
     #[command(flatten)]
     pub values: ValueFlags,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: AttachFlags,
     /// The cluster.
     #[command(flatten)]
     pub connection: Connection,

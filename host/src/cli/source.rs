@@ -94,3 +94,13 @@ impl ValueFlags {
         Self { values: settings.into_iter().chain(&self.values).cloned().collect(), ..self.clone() }
     }
 }
+
+// No doc comment, for the same reason. `crate::attach_flags` reads the files.
+#[derive(Debug, Clone, Default, Args)]
+#[non_exhaustive]
+pub struct AttachFlags {
+    /// Attach hooks to the chart: a JavaScript or TypeScript file, or a YAML file with `patches`, `hooks` and `extensions`
+    /// as in an Application. The files together replace the attachments that the release has.
+    #[arg(long, value_name = "FILE")]
+    pub attach: Vec<PathBuf>,
+}

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
+use barbless_cluster::crd::ApplicationSpec;
 use barbless_devcluster::{DevCluster, Server};
 use barbless_domain::configuration::Trust;
 use barbless_domain::event::Event;
@@ -137,6 +138,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         return Err(Report::new(Code::BadArguments.as_str(), "--bundle and --edition are for a platform"));
     }
     grants(args.grants.as_deref())?;
+    args.attachments.read()?;
     let dev_grant = grant::read(&args.package, &script)?.trust;
     barbless_engine::health::Assessor::load(&args.health)?;
     let name = args.name.clone().unwrap_or_else(|| default_name_at(&args.package, &manifest.name));
@@ -281,9 +283,13 @@ async fn start(
     });
     let writer = args.write_permissions.then(|| ManifestWriter::new(vec![(args.package.clone(), manifest.clone())]));
     let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
-    cluster
-        .create_application(&id, &manifest.name, &manifest.version.to_string(), &Value::Object(script.settings.clone()))
-        .await?;
+    let spec = ApplicationSpec {
+        package_name: manifest.name.clone(),
+        package_version: manifest.version.to_string(),
+        settings: Some(script.settings.clone().into()),
+        ..ApplicationSpec::default()
+    };
+    cluster.put_application(&id, &spec.with_attachments(&args.attachments.read()?.unwrap_or_default())).await?;
     Ok(Session {
         id,
         manifest,
@@ -317,6 +323,7 @@ fn reconcile(
         None => auto_grant(&args.package, &instance.grants),
     };
     instance.dev_grant = Some(dev_grant.clone());
+    instance.repositories = Some(args.attachments.repositories(&services.cluster));
     instance.approval = reconciler::DeletionApproval::Warn;
     let handle = reconciler::start(Arc::clone(services), instance);
     let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use barbless_cluster::Record;
+use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
@@ -43,11 +44,14 @@ struct Request<'a> {
     values: Value,
     /// Whether they are merged into the values of the release.
     reuses_values: bool,
+    /// `None` keeps those of the release.
+    attachments: Option<AttachmentSpec>,
 }
 
 impl<'a> Request<'a> {
     async fn new(args: &'a Install, reuses_values: bool) -> Result<Self, Report> {
         release::check_name(&args.name)?;
+        let attachments = args.attachments.read()?;
         let chart = Box::pin(source::resolve(&args.chart, &args.source)).await?;
         let manifest = local_package::manifest(&chart.path)?;
         local_package::refuse_module(&manifest, "the operator's configuration lists it")?;
@@ -57,7 +61,7 @@ impl<'a> Request<'a> {
         }
         let files = read_package(&chart.path)?;
         let (is_bare, has_hooks) = (files.is_bare_chart(), files.has_components());
-        Ok(Self { args, chart, manifest, is_bare, has_hooks, values, reuses_values })
+        Ok(Self { args, chart, manifest, is_bare, has_hooks, values, reuses_values, attachments })
     }
 
     fn timeout(&self) -> Duration {

@@ -25,13 +25,13 @@ use barbless_engine::reconciler::{
 };
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
-use barbless_engine::run_store::shown::object_of;
+use barbless_engine::run_store::shown::{self, object_of};
 use barbless_engine::setup;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 use tokio::sync::{broadcast, watch};
 
-use crate::cli::Plan as Args;
+use crate::cli::{AttachFlags, Plan as Args};
 use crate::difference::Difference;
 use crate::difference::{self, Budget};
 use crate::local_package;
@@ -119,6 +119,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
     let script = local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     let manifest = local_package::manifest(&args.package)?;
     let grants = local_package::grants(args.grants.as_deref())?;
+    args.attachments.read()?;
     let is_module = manifest.package_type == PackageType::Module;
     let name = args.name.clone().unwrap_or_else(|| local_package::default_name_at(&args.package, &manifest.name));
     let id =
@@ -148,8 +149,15 @@ async fn made(args: &Args) -> Result<Document, Report> {
         cluster: ground.words.clone(),
     };
     let auto_grant = local_package::auto_grant(&args.package, &wish.grants).filter(|_| ground.is_temporary());
-    let document =
-        foresee_with(ground.client.clone(), sandbox, &wish, auto_grant, local, &ground.said.settings_from).await;
+    let document = foresee_with(
+        ground.client.clone(),
+        sandbox,
+        &wish,
+        auto_grant,
+        local,
+        (&ground.said.settings_from, &args.attachments),
+    )
+    .await;
     ground.close().await;
     document
 }
@@ -161,7 +169,7 @@ async fn made(args: &Args) -> Result<Document, Report> {
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Document, Report> {
     let local = LocalPlatform::complete(None, true, &[], &Cluster::new(client.clone()).version().await?);
-    foresee_with(client, sandbox, wish, None, local, &[]).await
+    foresee_with(client, sandbox, wish, None, local, (&[], &AttachFlags::default())).await
 }
 
 async fn foresee_with(
@@ -170,7 +178,7 @@ async fn foresee_with(
     wish: &PlanRequest,
     auto_grant: Option<AutoGrant>,
     local: LocalPlatform,
-    sources: &[SettingsSource],
+    (sources, attachments): (&[SettingsSource], &AttachFlags),
 ) -> Result<Document, Report> {
     let cluster = Cluster::new(harmless(client));
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
@@ -186,6 +194,8 @@ async fn foresee_with(
         rollback_to: None,
         ..input.desired
     };
+    input.options.attachments = attachments.read()?.unwrap_or(input.options.attachments);
+    instance.repositories = Some(attachments.repositories(&cluster));
     let cluster = cluster.with_record_source(input.options.take_over_from.as_deref());
     instance.auto_grant = auto_grant;
     instance.approval = reconciler::DeletionApproval::Warn;
@@ -226,6 +236,14 @@ pub(crate) async fn predict(
     loop {
         match told.try_recv() {
             Ok((_, Notice::Progress { text })) => warnings.push(text),
+            // Only `afterRender` hooks leave records in a dry run, one for each render.
+            Ok((_, Notice::Ran(record))) => {
+                let secrets = shown::secrets_of(&record, wish.show_secrets);
+                let lines = record.log.iter().take(LOG_LINES_MAX);
+                let lines = Vec::from_iter(lines.map(|it| secrets.mask_text(&format!("hook '{}': {it}", record.hook))));
+                warnings.retain(|it| !lines.contains(it));
+                warnings.extend(lines);
+            }
             Ok(_) | Err(broadcast::error::TryRecvError::Lagged(_)) => {}
             Err(_) => break,
         }
@@ -297,7 +315,7 @@ impl Writer {
         };
         let hooks: Vec<HookPart> = rehearsal.runs.iter().map(|run| self.run(run)).collect();
         let later = |hook: &String| HookLater { hook: hook.clone(), trigger: "afterHelm".to_owned() };
-        let objects: Vec<ObjectPart> = foreseen
+        let mut objects: Vec<ObjectPart> = foreseen
             .iter()
             // Hooks run, and dropped objects go, only with an apply.
             .filter(|one| applies || matches!(one.role, Role::Definition | Role::Object))
@@ -307,6 +325,14 @@ impl Writer {
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
         let mut problems = self.problems(rehearsal, &objects);
+        for change in planned.iter().flat_map(|it| &it.changes) {
+            let text = self.secrets.mask_text(&change.to_string());
+            match objects.iter_mut().find(|it| it.target.gvk.kind == change.kind && it.target.name == change.name) {
+                Some(object) if object.change == Change::Unchanged => {}
+                Some(object) => object.notes.push(text),
+                None => notes.extend(applies.then(|| format!("{} {}: {text}", change.kind, change.name))),
+            }
+        }
         if let Some(failure) = &rehearsal.failure {
             let problem = self.problem(failure);
             if !problems.contains(&problem) {

@@ -1,5 +1,6 @@
 //! `barbless render`: what a package or a chart becomes, without a cluster and without hooks.
 
+mod attached;
 mod global;
 #[cfg(test)]
 mod tests;
@@ -42,7 +43,12 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     }
     let chart_source = process::runtime()?.block_on(crate::source::resolve(&args.package, &args.source))?;
     let args = &Render { package: chart_source.path.clone(), ..args.clone() };
-    let rendered = match kind(&args.package)? {
+    let kind = kind(&args.package)?;
+    if let Some(attachments) = args.attachments.read()? {
+        output::print(&process::runtime()?.block_on(attached::render(args, &kind, &attachments))?)?;
+        return Ok(Exit::Ok);
+    }
+    let rendered = match kind {
         Kind::Package => package(args)?,
         // Only a package sees a platform.
         Kind::Chart if args.platform.is_some() => package(args)?,

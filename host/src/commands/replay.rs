@@ -7,6 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use barbless_domain::attachment::declared_name;
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
@@ -197,7 +198,7 @@ async fn run(
     options: barbless_sandbox::ProcessOptions,
 ) -> Result<(RunOutcome, Vec<String>), Report> {
     let component = load(sandbox, bytes, words).await?;
-    let Some(declaration) = component.hooks().iter().find(|hook| hook.name == input.hook) else {
+    let Some(declaration) = component.hooks().iter().find(|hook| hook.name == declared_name(&input.hook)) else {
         let names: Vec<&str> = component.hooks().iter().map(|hook| hook.name.as_str()).collect();
         return Err(Report::new(Code::HookNotFound.as_str(), format!("there is no hook '{}'", input.hook))
             .at(words)

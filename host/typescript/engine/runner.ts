@@ -11,6 +11,7 @@ interface BindingContext {
   watchEvent?: ChangeEvent["type"];
   object?: unknown;
   filterResult?: unknown;
+  release?: Inputs["release"];
 }
 
 /** A call of an export. The engine awaits `run`, and then returns one of the two results. */
@@ -29,6 +30,7 @@ function inputsOf(request: Request): Inputs {
   const isFiltered = (binding: string) => hooks[request.hook].bindings.kubernetes?.some((it) => it.name === binding && it.jqFilter);
   return {
     binding: contexts.at(0)?.binding ?? "",
+    release: contexts.at(0)?.release,
     instance: { name: environment.MODULE_NAME ?? environment.APPLICATION_NAME ?? "", namespace: environment.APPLICATION_NAMESPACE },
     settings: key === undefined ? settings : settings[key],
     values: key === undefined ? values : { ...(values[key] as Tree), ...(key !== "global" && { global: values.global }) },

@@ -1,7 +1,7 @@
 /** Internal. The context of a run, for the engines and for unit tests. */
 
 import { host } from "./host.ts";
-import type { ChangeEvent, Context, Labels, Patches, Review } from "./index.ts";
+import type { ChangeEvent, Context, Labels, Patches, Release, Review } from "./index.ts";
 
 export type Tree = Record<string, unknown>;
 export type Outputs = Record<"operations" | "values" | "metrics", object[]>;
@@ -13,7 +13,11 @@ export interface Inputs extends Pick<Context<unknown>, "binding" | "instance" | 
   valuesPrefix: string;
   snapshot(binding: string): unknown[] | undefined;
   events: ChangeEvent<unknown>[];
+  release?: Release<unknown>;
 }
+
+/** The snapshot with the rendered objects. */
+export const RENDERED = "barbless:rendered";
 
 function keysOf(pointer: string): string[] {
   if (!pointer.startsWith("/")) throw new TypeError(`'${pointer}' is not a JSON pointer such as /internal/name`);
@@ -93,17 +97,29 @@ export function contextOf(inputs: Inputs, outputs: Outputs): Context<never> {
   const expire = (group: string) => void outputs.metrics.push({ action: "expire", group });
   const log = (level: keyof Context<never>["log"]) => (message: string, fields: Tree = {}) =>
     host.log.write(level, textOf(message), Object.entries(fields).map(([name, value]) => [name, textOf(value)]));
+  const values = valuesOf(inputs.values, inputs.valuesPrefix, outputs.values);
   return {
     binding: inputs.binding,
     instance: inputs.instance,
     settings: inputs.settings as never,
-    values: valuesOf(inputs.values, inputs.valuesPrefix, outputs.values),
+    values,
     snapshot(binding) {
       const items = inputs.snapshot(binding);
       if (!items) throw new RangeError(`this run has no snapshot '${binding}'`);
       return items as never;
     },
     events: () => inputs.events as never,
+    rendered() {
+      const objects = inputs.snapshot(RENDERED);
+      if (!objects) throw new RangeError("only an afterRender run has rendered objects");
+      return objects as never;
+    },
+    release() {
+      if (!inputs.release) throw new RangeError("only an application's onStartup, beforeHelm and afterHelm runs know the release");
+      return inputs.release as never;
+    },
+    setOutput: (name, value) => values.set(`/barbless:output:${name}`, value),
+    notYet: (reason, delaySeconds = 5) => void outputs.operations.push({ operation: "NotYet", reason: textOf(reason), delaySeconds }),
     review,
     patches: patchesOf(outputs.operations),
     metrics: { add: measure("add"), set: measure("set"), observe: measure("observe"), expire },

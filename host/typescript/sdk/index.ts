@@ -61,7 +61,7 @@ export interface ConversionBinding {
   conversions: { fromVersion: string; toVersion: string }[];
 }
 
-type Stage = "onStartup" | "beforeHelm" | "afterHelm" | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
+type Stage = "onStartup" | "beforeHelm" | "afterRender" | "afterHelm" | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
 
 /** What triggers a hook, in the format of shell-operator. The number of a stage is the hook's order in it. */
 export interface Bindings extends Partial<Record<Stage, number>> {
@@ -128,6 +128,16 @@ export interface Review {
   converted(objects: object[]): void;
 }
 
+/** The last change of an application's version or settings. */
+export interface Release<Settings = object> {
+  action: "Install" | "Upgrade" | "Rollback";
+  /** Whether its objects have been applied. Hooks also run again after that. */
+  applied: boolean;
+  previousVersion: string | null;
+  /** Without the sensitive ones. */
+  previousSettings: Partial<Settings> | null;
+}
+
 export interface Context<Settings> {
   /** The name of the binding or stage that triggered the run. */
   binding: string;
@@ -144,6 +154,14 @@ export interface Context<Settings> {
   snapshot<T = KubernetesObject>(binding: string): T[];
   /** Empty unless a kubernetes binding without a group triggered the run. */
   events<T = KubernetesObject>(): ChangeEvent<T>[];
+  /** The rendered objects, Helm hooks included, in an `afterRender` run. The operations of such a run edit them. */
+  rendered<T = KubernetesObject>(): T[];
+  /** In an `onStartup`, `beforeHelm` or `afterHelm` run of an application. */
+  release(): Release<Settings>;
+  /** Sets an entry of `status.outputs`, which appears when the release has been applied. `null` removes it. */
+  setOutput(name: string, value: string | null): void;
+  /** Ends the run with "not yet" when the hook returns. Its operations are applied, and it runs again after the delay. */
+  notYet(reason: string, delaySeconds?: number): void;
   review: Review;
   patches: Patches;
   /** The series of a group stay until a run expires the group, or writes to the group without them. */

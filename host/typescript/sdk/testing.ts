@@ -1,9 +1,9 @@
 /** Runs hooks in a unit test, for example with Vitest. Grants and schemas are not checked; `barbless test` does that. */
 
-import { type Outputs, type Tree, contextOf } from "./context.ts";
+import { type Outputs, RENDERED, type Tree, contextOf } from "./context.ts";
 import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
 import { type Host, host } from "./host.ts";
-import { type ChangeEvent, type Context, type KubernetesObject, type ReviewRequest, hooks, settingsChecks } from "./index.ts";
+import { type ChangeEvent, type Context, type KubernetesObject, type Release, type ReviewRequest, hooks, settingsChecks } from "./index.ts";
 
 export interface TestRequest {
   method: string;
@@ -21,6 +21,10 @@ export interface TestInput<Settings = object> {
   /** For each binding, the results of its jqFilter or, without one, the objects. */
   snapshots?: Record<string, unknown[]>;
   events?: ChangeEvent<unknown>[];
+  /** The objects of an `afterRender` run. */
+  rendered?: KubernetesObject[];
+  /** Default: an installation that has not been applied. */
+  release?: Partial<Release<Settings>>;
   /** The request of a webhook. */
   review?: ReviewRequest<unknown>;
   /** The objects that `barbless/cluster` finds. */
@@ -116,8 +120,9 @@ export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): {
   const values = structuredClone(input.values ?? {}) as Tree;
   const result = { values, operations: outputs.operations, metrics: outputs.metrics, logs: [], requests: [] };
   Object.assign(host, hostOf(input, instance.namespace, result));
-  const snapshot = (name: string) => structuredClone(input.snapshots?.[name]);
-  return { ctx: contextOf({ binding, instance, settings, values, valuesPrefix: "", snapshot, events }, outputs), result };
+  const snapshot = (name: string) => structuredClone(name === RENDERED ? input.rendered : input.snapshots?.[name]);
+  const release = { action: "Install" as const, applied: false, previousVersion: null, previousSettings: null, ...input.release };
+  return { ctx: contextOf({ binding, instance, settings, values, valuesPrefix: "", snapshot, events, release }, outputs), result };
 }
 
 async function testFetch(...[resource, options]: Parameters<typeof fetch>): Promise<Response> {

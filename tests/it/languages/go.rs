@@ -57,12 +57,30 @@ fn go_webhooks_validate_mutate_and_convert() {
     let read = |file: &str| fs::read_to_string(suite.join(file)).unwrap();
     let watch = "  - {apiGroups: [''], kinds: [ConfigMap], verbs: [watch], namespaces: ['*']}\n";
     write(&package.join("package.yaml"), read("javascript-webhooks/package.yaml") + watch);
+    assert!(test_with_guest_sdk(&package).contains("6 passed"));
+}
+
+#[test]
+fn go_hooks_edit_rendered_objects_wait_and_publish_outputs() {
+    if !has_tools("go") {
+        return;
+    }
+    let (package, suite) = (workspace("go-lifecycle"), root().join("tests/languages"));
+    copy(&suite.join("go-lifecycle"), &package);
+    copy(&suite.join("lifecycle"), &package);
+    write(&package.join("package.yaml"), "{type: Application, name: lifecycle, version: 0.1.0}");
+    assert!(test_with_guest_sdk(&package).contains("4 passed"));
+}
+
+/// Builds a package whose program imports `guest-sdk/go`, and runs its cases.
+fn test_with_guest_sdk(package: &Path) -> String {
+    let read = |file: &str| fs::read_to_string(root().join("tests/languages").join(file)).unwrap();
     let (name, folder) = ("github.com/barbless/barbless/guest-sdk/go", root().join("guest-sdk/go"));
     let sdk = format!("require {name} v0.0.0\nreplace {name} => {}\n", folder.display());
     write(&package.join("hooks/go/go.mod"), read("go/hooks/go/go.mod") + &sdk);
     write(&package.join("hooks/go/go.sum"), read("go/hooks/go/go.sum"));
-    succeeds("build", &package, &[]);
-    assert!(succeeds("test", &package, &[]).contains("6 passed"));
+    succeeds("build", package, &[]);
+    succeeds("test", package, &[])
 }
 
 /// Call it after `a_new_package_works`.

@@ -5,7 +5,7 @@ use kube::CustomResource;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-fn permissions(_: &mut SchemaGenerator) -> Schema {
+pub(super) fn permissions(_: &mut SchemaGenerator) -> Schema {
     let list = |description| json_schema!({"type": "array", "items": {"type": "string"}, "description": description});
     let verbs = ["watch", "create", "apply", "patch", "delete", "validate", "mutate", "use"];
     json_schema!({"type": "array", "items": {"type": "object", "required": ["apiGroups", "kinds", "verbs"], "properties": {
@@ -30,6 +30,10 @@ fn permissions(_: &mut SchemaGenerator) -> Schema {
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = [{
+    "rule": "!(has(self.attachments) && has(self.permissions))",
+    "message": "approve permissions and attachments in separate objects",
+}]))]
 pub struct ApplicationApprovalSpec {
     /// Name of the PackageRepository, or `local`.
     #[schemars(length(min = 1, max = 253))]
@@ -44,6 +48,10 @@ pub struct ApplicationApprovalSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "permissions")]
     pub permissions: Vec<Permission>,
+    /// Patches, hooks and extensions of an Application, each as `NAME@DIGEST`, in order. An approval that has any approves
+    /// only them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
 }
 
 /// A loss of data that is not approved.
@@ -66,4 +74,7 @@ pub struct PendingApproval {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "permissions")]
     pub permissions: Vec<Permission>,
+    /// If set, the request is for these attachments instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
 }

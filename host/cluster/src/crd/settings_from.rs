@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ApplicationSpec;
 
-/// A key of a Secret or ConfigMap that holds settings.
+/// A key of a Secret or ConfigMap, or an output of an Application, that holds settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SettingsReference {
@@ -15,7 +15,7 @@ pub struct SettingsReference {
     /// Name of the object.
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Key in its data. Defaults to `values.yaml`.
+    /// Key in its data, or in its `status.outputs`. Defaults to `values.yaml`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub values_key: Option<String>,
@@ -36,6 +36,8 @@ pub enum SettingsReferenceKind {
     Secret,
     /// Its values appear in the status.
     ConfigMap,
+    /// Its `status.outputs` are the keys.
+    Application,
 }
 
 impl ApplicationSpec {

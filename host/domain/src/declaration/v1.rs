@@ -193,11 +193,12 @@ impl<'a> Parser<'a> {
     }
 
     fn configuration(&mut self) -> Option<Configuration> {
-        const KNOWN: [&str; 15] = [
+        const KNOWN: [&str; 16] = [
             "configVersion",
             "settings",
             "onStartup",
             "beforeHelm",
+            "afterRender",
             "afterHelm",
             "beforeDeleteHelm",
             "afterDeleteHelm",

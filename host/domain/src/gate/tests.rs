@@ -59,6 +59,7 @@ fn authority(grant: &Grant) -> Authority<'_> {
         exemptions: Exemptions::new("shop"),
         approval: None,
         signature: Ok(()),
+        attachments: Ok(()),
     }
 }
 
@@ -90,6 +91,8 @@ fn every_action_needs_the_grant_the_approval_and_the_signature() {
         assert_eq!(verdict(&plan, &revoked), format!("{prefix}AwaitingApproval"));
         let unsigned = Authority { signature: Err(Failure::new("SignatureInvalid", "no key")), ..authority(&grant) };
         assert_eq!(verdict(&plan, &unsigned), format!("{prefix}SignatureInvalid"));
+        let attached = Authority { attachments: Err(Failure::new("AttachmentsDenied", "no")), ..authority(&grant) };
+        assert_eq!(verdict(&plan, &attached), format!("{prefix}AttachmentsDenied"));
     }
 }
 

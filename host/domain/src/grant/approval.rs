@@ -33,12 +33,22 @@ pub struct Approval {
     /// The most that one of its versions may request.
     #[serde(default)]
     pub permissions: Vec<Permission>,
+    /// Attachments, each as `NAME@DIGEST`, in order. An approval that has any approves only them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
 }
 
 impl Approval {
-    /// Whether it is about this package in this namespace, whatever its permissions.
+    /// Whether it approves this package in this namespace, whatever its permissions.
     #[must_use]
     pub fn applies_to(&self, repository: &str, package: &str, namespace: &str) -> bool {
+        self.attachments.is_empty() && self.is_about(repository, package, namespace)
+    }
+
+    /// Internal. Whether it approves this package in this namespace, or attachments to it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_about(&self, repository: &str, package: &str, namespace: &str) -> bool {
         (self.package_repository_name == repository && self.package_name == package)
             && self.namespaces.iter().any(|pattern| matches_glob(pattern, namespace))
     }
@@ -79,6 +89,7 @@ impl ApprovalRequest<'_> {
             package_name: self.package.to_owned(),
             namespaces: vec![self.application.namespace().to_owned()],
             permissions: self.permissions.to_vec(),
+            attachments: Vec::new(),
         }
     }
 

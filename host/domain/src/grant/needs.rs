@@ -43,8 +43,10 @@ impl MissingPermission {
         Self::of(&Wanted::apply(application, target), grant, source).map(|it| Self { reason, ..it })
     }
 
-    /// What a rendered Secret lacks for the ServiceAccount token that it requests.
-    pub(crate) fn of_token(
+    /// Internal. What a rendered Secret lacks for the ServiceAccount token that it requests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_token(
         application: &ApplicationId,
         grant: &Grant,
         target: &ObjectRef,
@@ -165,6 +167,18 @@ pub fn deny_missing_of(
         lines.push(format!("and {} more", messages.len() - DESCRIBED_MAX));
     }
     Err(Failure::new(first.reason, lines.join("\n")).hint(remedy(application, requested, missing)))
+}
+
+/// Internal. The same for an attachment, which has its permissions in the Application.
+///
+/// # Errors
+/// As [`deny_missing`].
+#[doc(hidden)]
+pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
+    deny_missing(application, missing).map_err(|failure| {
+        let lines = permission_list(&consolidate(missing.iter().map(MissingPermission::permission)), "  ");
+        failure.hint(format!("add to `permissions` of the attachment:\n{}", lines.trim_end()))
+    })
 }
 
 fn remedy(application: &ApplicationId, requested: &[Permission], missing: &[MissingPermission]) -> String {

@@ -34,11 +34,14 @@ impl App {
             self.refused(&task, failure, now);
             return;
         }
-        if let Some(failure) = failure_of(&answer) {
-            if !self.skip_hopeless_delete_hook(&task, &failure, out) {
+        if let Some(mut failure) = failure_of(&answer) {
+            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now) {
                 self.task_failed(&task, failure, now);
             }
             return;
+        }
+        if matches!(answer, Answer::HookRan { .. }) {
+            self.end_wait_for_hook();
         }
         if self.ends_approval(&task, &answer) {
             self.used_approval.clone_from(&self.options.deletion_approval);
@@ -417,10 +420,11 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
         return failure;
     }
     let known = failure.hint.as_ref().map(|hint| format!("{hint}; ")).unwrap_or_default();
-    let hint = format!(
-        "{known}it is retried immediately when the annotation {RETRY} changes; to skip it, set the annotation \
-         {SKIP_HOOKS}={hook}"
-    );
+    let skip = match crate::attachment::owner(hook) {
+        Some(_) => String::new(),
+        None => format!("; to skip it, set the annotation {SKIP_HOOKS}={hook}"),
+    };
+    let hint = format!("{known}it is retried immediately when the annotation {RETRY} changes{skip}");
     Failure { message: format!("{} ({times} failures in a row)", failure.message), hint: Some(hint), ..failure }
 }
 

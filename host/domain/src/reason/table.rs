@@ -317,6 +317,7 @@ reasons! {
             .fix("Use the latest version, which the message names."),
         SettingsWithoutSchema(Failed, "Settings were given, but the package has no settings schema.")
             .fix("Remove the settings, or add `openapi/settings.yaml`."),
+        StatusOutputInvalid(Failed, "A hook set an entry of `status.outputs` that exceeds a limit, or is not a string."),
         TooManyChanges(Failed, "Hooks have changed more places in the values than the limit.")
             .fix("Set one object instead of each of its fields."),
         TooManyPatterns(Failed, "A schema has more patterns than the limit."),
@@ -373,12 +374,15 @@ reasons! {
         HookNotSettled(Failed,
             "The hook's operations were not all applied, because of a timeout, a deletion or a suspension.")
             .fix("See the run record for the result of each operation."),
+        HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),
         HookPanicked(Failed, "The hook panicked.").fix("Reproduce it with `barbless replay`."),
         HookProgramFailed(Failed, "A Go hook returned an error, or a Python or TypeScript hook raised an exception."),
         HookTimedOut(Failed, "The hook exceeded its wall-clock time limit."),
         HookTrapped(Failed, "The hook hit a WebAssembly trap.").fix("Reproduce it with `barbless replay`."),
+        HookWaitTimedOut(Failed, "A hook has answered \"not yet\" for longer than `spec.release.timeout`.")
+            .fix("Provide what it waits for, or raise the timeout."),
     }
     "Errors that the SDK returns to a hook" {
         Base64Invalid(Failed, "The data of a Secret is not base64, or does not decode to UTF-8."),
@@ -412,6 +416,8 @@ reasons! {
     "Denials" {
         ApprovalsUnknown(Failed, "The operator cannot list ApplicationApprovals.")
             .fix("Install their CRD, and let the operator list and watch them."),
+        AttachmentsDenied(Denied, "The grant allows no attachments, or not these permissions; or a revision lacks an extension that the configuration requires.")
+            .fix("Set `attachments` and `attachmentPermissions` in the grant."),
         AwaitingApproval(Denied,
             "No ApplicationApproval covers the package and the permissions that it requests.")
             .fix("Review it with `barbless approve`."),
@@ -506,6 +512,19 @@ reasons! {
         TemplateStepsExceeded(Failed, "Rendering took more steps than the limit."),
         TemplateStringExceeded(Failed, "A string in a template exceeds the length limit."),
         ValuesInvalid(Failed, "The values do not satisfy the chart's `values.schema.json`."),
+    }
+    "Attachments" {
+        BadAttachment(Failed, "A patch, inline hook or extension is malformed, too large, or not an extension.")
+            .except("2 for the file of `--attach`"),
+        EditFailed(Failed, "A patch, or an operation of an `afterRender` hook, does not fit the rendered object.")
+            .fix("Compare it with the output of `barbless render`."),
+        ExtensionNotFound(NotFound, "No extension of this name and version ships with Barbless.")
+            .fix("Correct them, or set `packageRepositoryName`."),
+        HiddenValueWritten(Denied, "An attachment would write the placeholder of a secret that it may not see.")
+            .fix("Leave that field as it is, or give the attachment the permission to read Secrets."),
+        PatchMatchesNothing(Failed, "A patch selects no rendered object.")
+            .fix("Correct its target, or set `optional: true`."),
+        ScriptNotFound(Failed, "The ConfigMap or key of `scriptFrom` does not exist."),
     }
     "Releases" {
         AdoptionBlocked(Failed, "A Helm release cannot be adopted without changing its objects, or its records are missing.")

@@ -444,7 +444,7 @@ fn is_list(object: &Value) -> bool {
 }
 
 /// Puts the items of `List` objects in place of them.
-fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Rendered> {
+pub(super) fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Rendered> {
     let mut expanded = Vec::with_capacity(rendered.len());
     for Rendered { mut object, source } in rendered {
         let is_list = is_list(&object);
@@ -473,7 +473,8 @@ fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>) -> Vec<Ren
 }
 
 /// The kinds that the release defines, by group and kind, and where their objects live.
-fn defined_kinds<'a>(rendered: impl IntoIterator<Item = &'a Rendered>) -> BTreeMap<(String, String), Scope> {
+#[doc(hidden)]
+pub fn defined_kinds<'a>(rendered: impl IntoIterator<Item = &'a Rendered>) -> BTreeMap<(String, String), Scope> {
     let text = |object: &Value, pointer: &str| object.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     rendered
         .into_iter()

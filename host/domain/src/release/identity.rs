@@ -9,6 +9,8 @@ use serde_json::{Map, Value};
 use super::adoption::PinnedAnnotation;
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
+use crate::attachment::Resolved;
+use crate::attachment::draft::Change;
 use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
@@ -91,6 +93,33 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uninstall_needs_package: bool,
+    /// Internal. The attachments that the objects of this revision were made with.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "AppliedAttachments::is_empty")]
+    pub attachments: AppliedAttachments,
+    /// Internal. The seed of the random numbers of `afterRender` hooks, in hexadecimal.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after_render_seed: Option<String>,
+}
+
+/// Internal. The attachments of one revision.
+#[doc(hidden)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct AppliedAttachments {
+    /// In order.
+    pub all: Vec<Resolved>,
+    /// Whether one of them has a delete hook.
+    pub have_delete_hooks: bool,
+    /// The first changes that they and the package's `afterRender` hooks made.
+    pub changes: Vec<Change>,
+}
+
+impl AppliedAttachments {
+    fn is_empty(&self) -> bool {
+        self.all.is_empty() && self.changes.is_empty()
+    }
 }
 
 impl ReleaseIdentity {
@@ -119,6 +148,8 @@ impl ReleaseIdentity {
             chart_values: Map::new(),
             is_standalone: false,
             uninstall_needs_package: false,
+            attachments: AppliedAttachments::default(),
+            after_render_seed: None,
         }
     }
 
@@ -148,7 +179,8 @@ impl ReleaseIdentity {
     #[must_use]
     pub fn continuing(self, standalone: Self) -> Self {
         let Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, .. } = standalone;
-        Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, ..self }
+        let kept = Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, ..self };
+        Self { after_render_seed: standalone.after_render_seed, ..kept }
     }
 }
 

@@ -26,7 +26,8 @@ impl RunOutcome {
         Self { end, operations, values, log, metrics, reply, usage }
     }
 
-    /// A successful run takes full effect. Of a failed run, only the operations marked `on_failure` are applied.
+    /// A successful run takes full effect. Of a failed run, only the operations marked `on_failure` are applied. Of one
+    /// that answered "not yet", all operations are.
     #[must_use]
     pub fn effects(&self, hook: &str) -> RunEffects<'_> {
         if self.end.is_ok() {
@@ -39,7 +40,11 @@ impl RunOutcome {
         };
         let message = format!("hook '{hook}': {}", self.end);
         RunEffects {
-            operations: self.operations.iter().filter(|operation| operation.on_failure).collect(),
+            operations: self
+                .operations
+                .iter()
+                .filter(|operation| operation.on_failure || self.end.is_not_yet())
+                .collect(),
             values: &[],
             metrics: &[],
             failure: Some(Failure { reason: reason.to_owned(), message, hint: self.end.hint(), retry_after_ms }),

@@ -58,6 +58,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     match (blockers.first(), facts.unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),
+        _ if app.waiting_hook().is_some() => reconciling(Code::HookNotYet.as_str()),
         _ if !facts.installed || facts.suspended => reconciling("Pending"),
         _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling(Code::SettingsChanged.as_str()),
         _ if new_wish || facts.manifests != Condition::True => reconciling(Code::ApplyingManifests.as_str()),

@@ -9,7 +9,7 @@ use crate::approval::APPROVAL_REQUIRED;
 use crate::depends_on::DependencyStatus;
 use crate::event::{Desired, Failure, Loaded, Recorded};
 use crate::health::{ApplicationHealth, Unhealthy};
-use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task};
+use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task, WaitingHook};
 use crate::queue::Time;
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
@@ -87,6 +87,8 @@ pub struct Facts {
     /// The installed version could not be started while another one waited for approval.
     pub(crate) cannot_resume: bool,
     pub(crate) maintained: bool,
+    /// The last lifecycle hook that answered "not yet", until it succeeds or the spec changes.
+    pub(crate) waiting: Option<WaitingHook>,
     pub(crate) failing_hooks: BTreeMap<String, Failing>,
     /// By hook; empty until the objects are applied.
     pub(crate) probes: BTreeMap<String, Probe>,
@@ -138,6 +140,7 @@ impl Facts {
             || !self.degraded.is_empty()
             || self.frozen.is_some()
             || self.unapproved.is_some()
+            || self.waiting.is_some()
     }
 
     /// The objects are as rendered, and the first word on their health is still to come.
@@ -211,6 +214,12 @@ impl Facts {
         }
         self.manifests =
             Condition::no(Code::ApplyingManifests.as_str(), "the objects of the package are being applied");
+    }
+
+    /// A hook that failed before has answered "not yet".
+    pub(crate) fn hook_is_waiting(&mut self) {
+        self.forget_hook_failure();
+        self.last_failure = None;
     }
 
     fn forget_hook_failure(&mut self) {

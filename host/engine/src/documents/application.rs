@@ -59,6 +59,8 @@ pub struct Status {
     pub health: Option<ApplicationHealth>,
     pub tracking: Option<Tracking>,
     pub urls: Option<Vec<Url>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outputs: Option<std::collections::BTreeMap<String, String>>,
     pub recent_runs: Option<Vec<RecentRun>>,
     pub deletion_step: Option<String>,
     pub suspension_step: Option<String>,

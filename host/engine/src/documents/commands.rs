@@ -77,6 +77,8 @@ pub struct ApprovalSpec {
     pub package_name: String,
     pub namespaces: Vec<String>,
     pub permissions: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -101,4 +103,6 @@ pub struct ReviewedPlan {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unavailable: Option<String>,
     pub hint: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<super::ReviewedAttachment>,
 }

@@ -36,6 +36,9 @@ pub struct ObjectChange {
     pub before: Option<Value>,
     /// Null if the object was removed.
     pub after: Option<Value>,
+    /// What patches and `afterRender` hooks did to the object in this revision.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub edits: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -55,6 +58,19 @@ pub struct ApprovalPlan {
     pub operations: Vec<PlannedOperation>,
     /// Why the plan is incomplete.
     pub problem: Option<String>,
+    /// Set if the request is for attachments.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<ReviewedAttachment>,
+}
+
+/// A patch, inline hook or extension that waits for approval.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ReviewedAttachment {
+    /// Its name, kind and permissions.
+    pub summary: String,
+    /// The patch, the script or the settings.
+    pub text: String,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]

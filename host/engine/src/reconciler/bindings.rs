@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use barbless_cluster::Observation;
+use barbless_domain::declaration::Hook;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
 use barbless_domain::limits::{
@@ -137,7 +138,7 @@ async fn begin(
     let (open, opened) = watch::channel(false);
     let mut waiting = Vec::new();
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
-    for hook in package.hooks.iter().map(|hook| &hook.declaration) {
+    for hook in package.all_hooks().map(|(_, hook)| &hook.declaration) {
         for binding in hook.kubernetes() {
             let store = SnapshotStore::new(binding);
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
@@ -145,15 +146,15 @@ async fn begin(
     }
     *locked(&bindings.snapshots) = stores;
     let all_bytes = Arc::default();
-    for hook in package.hooks.iter().map(|hook| &hook.declaration) {
+    for (package, Hook { declaration: hook, .. }) in package.all_hooks() {
         for binding in hook.kubernetes() {
-            let selection = Selection::of(&bindings.env, &package, hook, binding).await?;
+            let selection = Selection::of(&bindings.env, package, hook, binding).await?;
             let (tell, synced) = oneshot::channel();
             let (problem, problems) = watch::channel(Trouble::Silence);
             waiting.push(Waiting { name: format!("{}/{}", hook.name, binding.name), synced, problem: problems });
             let watched = Watched {
                 bindings: Arc::clone(bindings),
-                package: Arc::clone(&package),
+                package: Arc::clone(package),
                 hook: hook.name.clone(),
                 binding: binding.clone(),
                 problem,
@@ -512,7 +513,7 @@ pub(crate) async fn project(
 /// Tells the application of each schedule that is due.
 async fn schedules(env: Arc<Environment>, package: Arc<LoadedPackage>, mut opened: watch::Receiver<bool>) {
     let mut entries: Vec<((String, String), Schedule)> = Vec::new();
-    for hook in &package.hooks {
+    for (_, hook) in package.all_hooks() {
         for (name, schedule) in &hook.schedules {
             entries.push(((hook.name().to_owned(), name.clone()), schedule.clone()));
         }

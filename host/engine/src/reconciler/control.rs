@@ -79,9 +79,9 @@ impl Parts {
         let packages = Arc::new(Packages::new(env.clone(), gate.clone()));
         let bindings = Arc::new(Bindings::new(env.clone(), packages.clone()));
         let health = Arc::new(HealthMonitor::new(env.clone(), packages.clone()));
-        let release = Release::new(env.clone(), gate.clone(), packages.clone(), health.clone());
         let runner =
             Arc::new(HookRunner { env: env.clone(), gate, packages: packages.clone(), bindings: bindings.clone() });
+        let release = Release::new(runner.clone(), health.clone());
         let (webhooks, (steps, deletion_step)) = (Webhooks::new(runner.clone()), Default::default());
         Arc::new(Self { env, packages, bindings, runner, webhooks, health, release, steps, deletion_step })
     }

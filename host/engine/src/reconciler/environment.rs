@@ -36,6 +36,16 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
+    /// The environment of this application's attachments.
+    pub(crate) fn for_attachments(&self) -> Self {
+        let mut services = Services::clone(&self.services);
+        if let Some(limits) = &self.instance.attachment_limits {
+            services.sandbox = services.sandbox.with_overrides(limits.clone());
+        }
+        let (id, cluster, instance) = (self.id.clone(), self.cluster.clone(), self.instance.for_attachments());
+        Self { id, cluster, services: Arc::new(services), instance, events: self.events.clone() }
+    }
+
     pub(crate) fn notice(&self, mut notice: Notice) {
         self.instance.redactor.redact_notice(&mut notice);
         log::notice(&self.id, &notice);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
+use barbless_domain::attachment::Resolved;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate as rules;
@@ -23,6 +24,7 @@ use super::environment::instance::DeletionApproval;
 use super::environment::{Environment, cluster_failure, locked};
 
 pub(crate) mod approvals;
+pub(crate) mod attachments;
 pub(crate) mod permissions;
 pub(crate) mod policy;
 
@@ -55,6 +57,8 @@ pub(crate) struct PlanOrigin {
     pub(crate) grant: Grant,
     /// Whether it is the active version, whose signature was verified when it was fetched.
     pub(crate) is_loaded: bool,
+    /// The attachments that the objects were made with.
+    pub(crate) attachments: Arc<[Resolved]>,
 }
 
 /// A plan that has not passed the gate yet.
@@ -68,7 +72,7 @@ pub(crate) struct Proposal {
 impl Proposal {
     /// Runs `decide` with the authority of this moment.
     async fn with_authority<T>(&self, gate: &Gate, decide: impl FnOnce(&Authority<'_>) -> T) -> Result<T, Failure> {
-        let (instance, PlanOrigin { package, version, requested, grant, is_loaded }) =
+        let (instance, PlanOrigin { package, version, requested, grant, is_loaded, attachments }) =
             (&gate.env.instance, &self.origin);
         let needs_authority = rules::needs_authority(&self.plan);
         let approvals = if needs_authority { approvals::approvals(instance).await? } else { None };
@@ -76,6 +80,10 @@ impl Proposal {
             *is_loaded && self.plan.action != ReleaseAction::Rollback && !instance.bundles.is_verification_outdated();
         let signature =
             if needs_authority && !is_verified { instance.bundles.verify(package, version).await } else { Ok(()) };
+        let attachments = match needs_authority {
+            true => Box::pin(attachments::verdict(&gate.env, &self.plan, version, attachments)).await,
+            false => Ok(()),
+        };
         let exemptions = gate.exemptions();
         Ok(decide(&Authority {
             version,
@@ -87,6 +95,7 @@ impl Proposal {
                 (ApprovalRequest { application: &instance.id, repository, package, permissions: requested }, &**all)
             }),
             signature,
+            attachments,
         }))
     }
 

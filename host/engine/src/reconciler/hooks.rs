@@ -7,16 +7,21 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, HookWriter};
+use barbless_domain::attachment::hidden;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::hook::Trigger;
+use barbless_domain::hook::{RELEASE_SNAPSHOT, Trigger};
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::reason::Code;
-use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
+use barbless_domain::run::{
+    InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Snapshot, SnapshotItem, SnapshotState, Usage,
+};
+use barbless_domain::values::Computed;
 use futures::future::BoxFuture;
+use serde_json::json;
 use tokio::time::Instant;
 
 use self::external::Granted;
@@ -25,12 +30,13 @@ use super::environment::stop::Stop;
 use super::environment::{Environment, denied, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
-use super::package::values::{check_values, commit_values};
+use super::package::values::{check_values, commit_values, sees_secrets, visible_to};
 use super::package::{LinkedComponent, LoadedPackage, Packages};
 use crate::progress::Notice;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
+pub(crate) mod after_render;
 pub(crate) mod denial;
 pub(crate) mod external;
 mod foreground;
@@ -46,6 +52,19 @@ pub(crate) struct HookRunner {
     pub(crate) bindings: Arc<Bindings>,
 }
 
+impl HookRunner {
+    /// The package that has a hook, and the runner with that package's environment.
+    pub(crate) fn of_hook(&self, hook: &str) -> Result<(Self, Arc<LoadedPackage>), Failure> {
+        let package = self.packages.current()?.owner_of(hook);
+        Ok((self.of_package(&package), package))
+    }
+
+    fn of_package(&self, package: &LoadedPackage) -> Self {
+        let (env, gate) = package.attached.as_ref().map_or((&self.env, &self.gate), |it| (&it.env, &it.gate));
+        Self { env: env.clone(), gate: gate.clone(), packages: self.packages.clone(), bindings: self.bindings.clone() }
+    }
+}
+
 /// Runs a hook and carries out what it asked for.
 pub(crate) async fn run(
     runner: &HookRunner,
@@ -54,8 +73,8 @@ pub(crate) async fn run(
     attempt: u32,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
-    let package = runner.packages.current()?;
-    let component = package.component(hook)?;
+    let (runner, package) = runner.of_hook(hook)?;
+    let (runner, component) = (&runner, package.component(hook)?);
     let (input, outline) = input(runner, &package, hook, trigger, attempt);
     let kept = (&*package, &**component);
     let input = Arc::new(input);
@@ -118,7 +137,29 @@ pub(crate) fn input(
     trigger: Trigger,
     attempt: u32,
 ) -> (RunInput, InputOutline) {
-    let (computed, snapshots) = (runner.packages.documents(), runner.bindings.snapshots_of(package, hook));
+    input_with(runner, package, hook, (trigger, attempt), runner.packages.documents())
+}
+
+/// The same with these values and settings.
+fn input_with(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    hook: &str,
+    (trigger, attempt): (Trigger, u32),
+    computed: Computed,
+) -> (RunInput, InputOutline) {
+    // An attachment is told the package that it is attached to.
+    let host = runner.packages.current().ok().filter(|_| package.attached.is_some());
+    let host = host.as_ref().map_or(&package.package, |it| &it.package);
+    let mut snapshots = runner.bindings.snapshots_of(package, hook);
+    if matches!(trigger, Trigger::Lifecycle(stage) if stage.knows_release()) && !runner.env.id.is_module() {
+        let version = host.manifest.version.to_string();
+        let release = runner.packages.data().transition.describe(&version, &computed.settings_digest);
+        let item = SnapshotItem::new(String::new(), runner.env.id.name().to_owned(), release, None);
+        let snapshot = Snapshot::new(vec![Arc::new(item)]);
+        snapshots.insert(RELEASE_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::new(snapshot)));
+    }
+    let computed = visible_to(&runner.packages, package, computed);
     let mut seed = [0u8; 32];
     // The system's generator has no failure that a program could do anything about; a seed of zeros would be worse
     // than a panic, which ends this run only.
@@ -128,7 +169,7 @@ pub(crate) fn input(
         trigger,
         attempt,
         dry_run: false,
-        instance: runner.env.instance.identity(&package.package),
+        instance: runner.env.instance.identity(host),
         values: computed.values,
         settings: computed.settings,
         snapshots,
@@ -215,10 +256,15 @@ async fn settle(
     stop: &Stop,
 ) -> (Results, Result<bool, Refusal>) {
     let RunEffects { operations, values, failure: failed, .. } = outcome.effects(hook);
+    // The operations of a hook that waits have to succeed like any others.
+    let (failed, not_yet) = if outcome.end.is_not_yet() { (None, failed) } else { (failed, None) };
     let wanted: Vec<Operation> = operations.into_iter().cloned().collect();
     let skipped = |operations: &[Operation]| -> Results {
         operations.iter().map(|operation| (operation.clone(), OperationResult::Skipped)).collect()
     };
+    if let Err(failure) = check_placeholders(&runner.env, package, hook, outcome) {
+        return (skipped(&wanted), Err(failed.map_or(Refusal::Denied(failure), Refusal::Run)));
+    }
     let mut checked = Vec::with_capacity(wanted.len());
     // Kinds are looked up in the cluster, which may not answer.
     let until = Until::from_now(stop);
@@ -290,9 +336,31 @@ async fn settle(
     if let Some(refused) = refused {
         return (results, Err(Refusal::Operation(refused)));
     }
+    if let Some(not_yet) = not_yet {
+        return (results, Err(Refusal::Run(not_yet)));
+    }
     match commit_values(&runner.packages, hook, values) {
         Ok(changed) => (results, Ok(changed)),
         Err(failure) => (results, Err(Refusal::Output(failure))),
+    }
+}
+
+/// Fails if an attachment passes on what it was given in place of a secret. That would become the password.
+fn check_placeholders(
+    env: &Environment,
+    package: &LoadedPackage,
+    hook: &str,
+    outcome: &RunOutcome,
+) -> Result<(), Failure> {
+    if sees_secrets(env, package, None) {
+        return Ok(());
+    }
+    let RunEffects { operations, values, .. } = outcome.effects(hook);
+    let value = values.iter().find(|it| it.value.as_ref().is_some_and(hidden::has_placeholder));
+    let operation = || operations.iter().find(|it| hidden::has_placeholder(&json!(it.action)));
+    match value.map(|it| format!("the value {}", it.pointer)).or_else(|| Some(operation()?.target.to_string())) {
+        Some(place) => Err(hidden::misuse(&format!("hook '{hook}': {place}"))),
+        None => Ok(()),
     }
 }
 

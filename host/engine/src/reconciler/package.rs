@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use barbless_domain::attachment::Resolved;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
@@ -14,21 +15,26 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_helm_values;
 use barbless_domain::release::object_names::ObjectNames;
+use barbless_domain::release::transition::Transition;
 use barbless_domain::values::{Computed, Patches, Values, digest};
 use barbless_sandbox::Prepared;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
+use self::attachments::{AttachedAs, Attachments};
 use self::jq::Filters;
 use super::environment::library::Loan;
 use super::environment::{Environment, locked};
 use super::gate::{Gate, PlanOrigin};
 
+pub(crate) mod attachments;
 pub(crate) mod jq;
+mod link;
 pub(crate) mod load;
 mod process_options;
 pub(crate) mod requirements;
 pub(crate) mod settings;
+pub(crate) mod transition;
 pub(crate) mod values;
 pub(crate) mod watch_permissions;
 
@@ -60,6 +66,10 @@ pub(crate) struct PackageData {
     unrestored: Option<Patches>,
     /// The documents of the last apply that ended well.
     pub(crate) applied: Option<Computed>,
+    /// The attachments that were last found to lack an approval.
+    pub(crate) unapproved: Option<Arc<[Resolved]>>,
+    /// The last change of the release's version or settings.
+    pub(crate) transition: Transition,
 }
 
 impl Packages {
@@ -157,10 +167,34 @@ pub(crate) struct LoadedPackage {
     pub(crate) deployed_settings: Option<Value>,
     /// How its release reads the names in the operations of hooks.
     pub(crate) object_names: ObjectNames,
+    /// What is attached to it.
+    pub(crate) attachments: Arc<Attachments>,
+    /// Set if it is the package of an attachment itself.
+    pub(crate) attached: Option<Arc<AttachedAs>>,
     pub(crate) _loan: Loan,
 }
 
 impl LoadedPackage {
+    /// Itself, and then the packages of its attachments.
+    pub(crate) fn with_attachments(self: &Arc<Self>) -> impl Iterator<Item = &Arc<Self>> {
+        std::iter::once(self).chain(self.attachments.packages())
+    }
+
+    /// Its hooks and those of its attachments, each with the package that has it.
+    pub(crate) fn all_hooks(self: &Arc<Self>) -> impl Iterator<Item = (&Arc<Self>, &Hook)> {
+        self.with_attachments().flat_map(|package| package.hooks.iter().map(move |hook| (package, hook)))
+    }
+
+    /// The package that has a hook.
+    pub(crate) fn owner_of(self: &Arc<Self>, hook: &str) -> Arc<Self> {
+        Arc::clone(self.with_attachments().find(|it| it.components.contains_key(hook)).unwrap_or(self))
+    }
+
+    /// The environment of its hooks, given that of the application.
+    pub(crate) fn environment<'a>(&'a self, application: &'a Arc<Environment>) -> &'a Arc<Environment> {
+        self.attached.as_ref().map_or(application, |it| &it.env)
+    }
+
     pub(crate) fn origin(&self) -> PlanOrigin {
         let manifest = &self.package.manifest;
         PlanOrigin {
@@ -169,6 +203,7 @@ impl LoadedPackage {
             requested: self.requested.clone(),
             grant: self.grant.clone(),
             is_loaded: true,
+            attachments: Arc::clone(&self.attachments.resolved),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Renders, applies, rolls back and removes the release of an application.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -7,14 +8,17 @@ use barbless_domain::endpoint::Endpoint;
 use barbless_domain::queue::Time;
 use barbless_domain::release::InventoryItem;
 use serde_json::Value;
+use tokio::sync::watch;
 
 use self::planning::Planned;
 use super::environment::{Environment, locked};
 use super::gate::Gate;
 use super::health::HealthMonitor;
+use super::hooks::HookRunner;
 use super::package::Packages;
 
 mod adoption;
+mod after_render;
 pub(crate) mod apply;
 pub(crate) mod crds;
 mod delete_hooks;
@@ -35,10 +39,13 @@ pub(crate) struct Release {
     env: Arc<Environment>,
     gate: Arc<Gate>,
     packages: Arc<Packages>,
+    runner: Arc<HookRunner>,
     health: Arc<HealthMonitor>,
     cache: Mutex<ReleaseCache>,
     /// The number of objects in the last apply.
     pub(crate) objects: Arc<AtomicUsize>,
+    /// The outputs of the applied release. They can change while the rest of the status does not.
+    pub(crate) outputs: watch::Sender<BTreeMap<String, String>>,
 }
 
 /// What the last render or apply found. A new process finds all of it again.
@@ -58,13 +65,14 @@ pub(crate) struct ReleaseCache {
 }
 
 impl Release {
-    pub(crate) fn new(
-        env: Arc<Environment>,
-        gate: Arc<Gate>,
-        packages: Arc<Packages>,
-        health: Arc<HealthMonitor>,
-    ) -> Self {
-        Self { env, gate, packages, health, cache: Mutex::default(), objects: Arc::default() }
+    pub(crate) fn new(runner: Arc<HookRunner>, health: Arc<HealthMonitor>) -> Self {
+        let (env, gate, packages) = (runner.env.clone(), runner.gate.clone(), runner.packages.clone());
+        let (cache, objects, outputs) = Default::default();
+        Self { env, gate, packages, runner, health, cache, objects, outputs }
+    }
+
+    fn publish_outputs(&self, outputs: BTreeMap<String, String>) {
+        self.outputs.send_if_modified(|it| std::mem::replace(it, outputs) != *it);
     }
 
     pub(crate) fn cache(&self) -> MutexGuard<'_, ReleaseCache> {

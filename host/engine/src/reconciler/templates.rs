@@ -224,7 +224,9 @@ fn validate_without_hook_keys(
     settings: &Value,
     input: &mut template::Input<'_>,
 ) -> Result<bool, template::Error> {
-    if package.components.is_empty() || package.manifest.package_type == PackageType::Module {
+    // The hooks of a bare chart are attached to it.
+    let may_have_hooks = !package.components.is_empty() || package.uses_helm_values();
+    if !may_have_hooks || package.manifest.package_type == PackageType::Module {
         return Ok(false);
     }
     let reduced = values::without_hook_keys(package, settings, input.values.clone());

@@ -89,6 +89,9 @@ struct Spec {
     package_version: Option<String>,
     settings: Raw,
     settings_from: Raw,
+    patches: Raw,
+    hooks: Raw,
+    extensions: Raw,
 }
 
 impl Object {
@@ -99,6 +102,7 @@ impl Object {
             "packageRepositoryName": spec.package_repository_name, "packageName": spec.package_name,
             "packageVersion": spec.package_version, "settings": text(&spec.settings), "text": text(&self.spec),
             "settingsFrom": [text(&spec.settings_from)],
+            "patches": text(&spec.patches), "hooks": text(&spec.hooks), "extensions": text(&spec.extensions),
         }}))
     }
 }

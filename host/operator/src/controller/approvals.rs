@@ -36,5 +36,5 @@ pub(super) fn of_application(known: &KnownApprovals, seen: &SeenApplication) -> 
     let spec = &seen.application.spec;
     let repository = spec.package_repository_name.as_deref().unwrap_or(LOCAL);
     let all = known.as_ref()?.as_ref().ok()?;
-    Some(all.iter().filter(|it| it.applies_to(repository, &spec.package_name, seen.id.namespace())).cloned().collect())
+    Some(all.iter().filter(|it| it.is_about(repository, &spec.package_name, seen.id.namespace())).cloned().collect())
 }

@@ -142,11 +142,14 @@ impl Supervisor {
         bundles: Arc<dyn Bundles>,
         turn: Turn,
     ) -> Handle {
-        let approval_source = trust.needs_approval().then(|| ApprovalSource {
+        let approval_source = uses_approvals(&trust).then(|| ApprovalSource {
             repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
             approvals: self.shared.approvals.subscribe(),
         });
+        let attachment_limits = trust.of_attachments().limits(self.assignment.services.sandbox.overrides());
         let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
+        instance.attachment_limits = Some(attachment_limits);
+        instance.repositories = Some(Arc::new(self.shared.catalogue.clone()));
         instance.approval_source = approval_source;
         instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
         instance.is_operator = true;
@@ -222,7 +225,7 @@ impl Supervisor {
                     handle.send(pause(&mut paused)).await;
                     continue;
                 }
-                Ok(()) = approvals.changed(), if trusted.needs_approval() => {
+                Ok(()) = approvals.changed(), if uses_approvals(trusted) => {
                     let own = super::approvals::of_application(&approvals.borrow_and_update(), &known);
                     if own != std::mem::replace(&mut own_approvals, own.clone()) {
                         if handle.is_approval_revoked() {
@@ -233,7 +236,7 @@ impl Supervisor {
                     continue;
                 }
                 Ok(()) = catalogue.changed() => {
-                    if bundles.is_verification_outdated() {
+                    if bundles.is_verification_outdated() || handle.is_extension_unverified() {
                         return;
                     }
                     handle.send(Event::CatalogueChanged).await;
@@ -272,6 +275,10 @@ impl Supervisor {
             tell(&mut observer, &mut told, updater.with_selection(&known), dependencies(&known)).await;
         }
     }
+}
+
+fn uses_approvals(trust: &Trust) -> bool {
+    trust.needs_approval() || trust.attachments().may_need_approval()
 }
 
 /// A new spec and the current state of its dependencies are one input, so that an upgrade never starts on an older state.

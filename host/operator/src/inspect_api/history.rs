@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
+use barbless_domain::attachment::draft::edits_of;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges};
@@ -67,10 +68,16 @@ fn item(record: &Record, show_secrets: bool) -> Revision {
 fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> Vec<ObjectChange> {
     let (before, after) = (previous.map(by_name).unwrap_or_default(), by_name(record));
     let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
+    let attachments = record.identity().map(|it| it.attachments).unwrap_or_default();
     let changes = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).map(|name| {
         let (before, after) = mask.mask_objects(before.get(name).copied(), after.get(name).copied());
         let [kind, name, ..] = name;
-        ObjectChange { object: format!("{kind}/{name}"), before, after }
+        ObjectChange {
+            object: format!("{kind}/{name}"),
+            before,
+            after,
+            edits: edits_of(&attachments.changes, kind, name).collect(),
+        }
     });
     changes.collect()
 }

@@ -140,7 +140,7 @@ async fn items_of(
             let revision = super::history::revision(&replica.services().cluster, &id, options, it, &secrets);
             vec![(None, Box::pin(revision).await?)]
         }
-        (View::Approval, Some(_)) => redact(plan, &secrets),
+        (View::Approval, Some(_)) => plan.iter().map(|it| (None, Redacted::approval(it, &secrets))).collect(),
         (View::Dump, Some(it)) => {
             let mut item = it.dump(&secrets);
             if id.is_global() && options.show_secrets {

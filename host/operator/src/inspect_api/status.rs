@@ -209,6 +209,7 @@ pub fn status(application: &Value) -> Status {
         health: convert(&status["health"]),
         tracking: convert(&status["tracking"]),
         urls: convert(&status["urls"]),
+        outputs: convert(&status["outputs"]),
         recent_runs: convert(&status["recentRuns"]),
         deletion_step: convert(&status["deletionStep"]),
         suspension_step: convert(&status["suspensionStep"]),

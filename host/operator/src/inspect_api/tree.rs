@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Error, Record};
+use barbless_domain::attachment::draft::Change;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
@@ -37,6 +38,8 @@ pub struct Tree {
     pub(super) notes: Vec<String>,
     /// The objects as the release has them, to learn secrets from.
     pub(super) rendered: Vec<Value>,
+    /// What attachments did in the last revision.
+    pub(super) changes: Vec<Change>,
     pub(super) next_hook: Option<super::held_hooks::NextHook>,
 }
 
@@ -144,7 +147,14 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         children: Vec::new(),
     }));
     let next_hook = super::held_hooks::NextHook::of(&history);
-    Tree { roots, notes, next_hook, rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect() }
+    let changes = history.last().and_then(Record::identity).map(|it| it.attachments.changes).unwrap_or_default();
+    Tree {
+        roots,
+        notes,
+        next_hook,
+        changes,
+        rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect(),
+    }
 }
 
 /// The labelled objects of each kind and namespace of which the release has many. The caller gets all others one by one,

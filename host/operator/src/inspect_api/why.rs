@@ -3,6 +3,7 @@
 //! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
 use barbless_cluster::crd::{Condition, RecentRun};
+use barbless_domain::attachment::draft::edits_of;
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
 use barbless_engine::format::text_of;
@@ -36,6 +37,10 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -
     );
     diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
     diagnosis.notes.extend_from_slice(&tree.notes);
+    for Node { object, .. } in worst_path(&tree.roots) {
+        let (kind, name) = (&object.gvk.kind, &object.name);
+        diagnosis.notes.extend(edits_of(&tree.changes, kind, name).map(|it| format!("{kind}/{name}: {it}")));
+    }
     for Suggestion { command, .. } in &mut diagnosis.next {
         if command.starts_with("barbless") && reader.operator_namespace != crate::shared::DEFAULT_NAMESPACE {
             command.push_str(&format!(" --operator-namespace {}", quoted(reader.operator_namespace)));
@@ -129,7 +134,7 @@ fn failed_run(status: &Status) -> Option<&RecentRun> {
 }
 
 fn is_failure(run: &RecentRun) -> bool {
-    !matches!(run.result.as_str(), "Succeeded" | "HookCancelled")
+    !matches!(run.result.as_str(), "Succeeded" | "HookCancelled" | "HookNotYet")
 }
 
 /// From a root down to the object that explains most. What is healthy is not entered: a Job that has succeeded may have

@@ -25,7 +25,7 @@ UNUSED_FOLDERS = {"__pycache__", "ensurepip", "idlelib", "pydoc_data", "test", "
 COMMON = """
     _strptime base64 datetime deckhouse.hook encodings.ascii encodings.idna encodings.latin_1 glob hashlib hmac
     ipaddress logging pathlib pprint secrets shutil string tempfile urllib.request uuid yaml
-    barbless.certificates barbless.cluster barbless.password_hashes
+    barbless.certificates barbless.cluster barbless.lifecycle barbless.password_hashes
 """.split()
 # Imported from bytecode by the run that needs them. The rest of the standard library is imported from source.
 PRECOMPILED = """

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{HookDeclaration, Projection, Stage, Trigger};
+use barbless_domain::hook::{HookDeclaration, Projection, RELEASE_SNAPSHOT, RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::run::{RunInput, SnapshotItem, SnapshotState};
 use barbless_domain::values::GLOBAL;
 use barbless_domain::webhook::WebhookKind;
@@ -43,8 +43,10 @@ impl Request {
         memory_limit: u64,
     ) -> Result<Self, String> {
         let mut snapshots = Vec::new();
-        for (binding, state) in input.snapshots.iter().filter(|_| input.trigger != Trigger::Lifecycle(Stage::OnStartup))
-        {
+        // The release is in the binding context: a hook may iterate over its snapshots.
+        let is_shown =
+            |binding: &str| binding != RELEASE_SNAPSHOT && input.trigger != Trigger::Lifecycle(Stage::OnStartup);
+        for (binding, state) in input.snapshots.iter().filter(|(binding, _)| is_shown(binding)) {
             let items = match state {
                 SnapshotState::Ready(snapshot) => &snapshot.items,
                 SnapshotState::NotSynchronised(why) => {
@@ -75,7 +77,7 @@ impl Request {
 }
 
 fn is_whole(hook: &HookDeclaration, binding: &str) -> bool {
-    hook.kubernetes().any(|it| it.name == binding && it.filter == Projection::Whole)
+    binding == RENDERED_SNAPSHOT || hook.kubernetes().any(|it| it.name == binding && it.filter == Projection::Whole)
 }
 
 /// The object and the result of the filter.
@@ -111,7 +113,13 @@ fn contexts(hook: &HookDeclaration, input: &RunInput) -> Vec<Value> {
         Some(json!({"binding": group, "type": "Group", "groupName": group}))
     };
     let mut contexts = match &input.trigger {
-        Trigger::Lifecycle(stage) => vec![json!({"binding": stage.as_str()})],
+        Trigger::Lifecycle(stage) => {
+            let mut context = json!({"binding": stage.as_str()});
+            if let Some(SnapshotState::Ready(release)) = input.snapshots.get(RELEASE_SNAPSHOT) {
+                context["release"] = json!(release.items.first().map(|it| &it.projection));
+            }
+            vec![context]
+        }
         Trigger::Schedule(name) => vec![json!({"binding": name, "type": "Schedule"})],
         Trigger::Synchronization(names) => Vec::from_iter(
             names.iter().map(|name| group(name).unwrap_or_else(|| json!({"binding": name, "type": "Synchronization"}))),

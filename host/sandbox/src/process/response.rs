@@ -1,9 +1,11 @@
 //! The output files of a hook. They pass through the same capabilities, and limits, as the calls of any other hook.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use barbless_domain::declaration::v1::printed::target_kind;
 use barbless_domain::package::document::Document;
+use barbless_domain::reason::Code;
 use barbless_domain::run::{MetricKind, RunInput};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -16,6 +18,7 @@ use crate::contract::barbless::hooks::patch_collector::{
     HostPatchCollector as _, ObjectRef, Options, Propagation, Subresource,
 };
 use crate::contract::barbless::hooks::{metrics, review, values};
+use crate::contract::exports::barbless::hooks::hooks::HookError;
 use crate::outcome::Stop;
 use crate::state::State;
 use crate::text::shown;
@@ -49,6 +52,9 @@ struct Operation {
     ignore_hook_error: bool,
     /// Set for the PatchCollector of module-sdk's application hooks.
     prefix_name: bool,
+    /// What a hook with the operation `NotYet` waits for.
+    reason: String,
+    delay_seconds: Option<f64>,
 }
 
 #[derive(Deserialize)]
@@ -122,13 +128,29 @@ fn operations_as_json(text: &str) -> Result<Cow<'_, str>> {
 }
 
 impl Response {
-    pub(super) fn collect(&self, state: &mut State, input: &RunInput, options: ProcessOptions) -> Result<()> {
+    /// Returns the hook's "not yet", if it has given one.
+    pub(super) fn collect(
+        &self,
+        state: &mut State,
+        input: &RunInput,
+        options: ProcessOptions,
+    ) -> Result<Option<HookError>> {
         let has_prefix = !input.instance.is_module && !options.keeps_object_names;
         let name_prefix = if has_prefix { format!("d8a-{}-", input.instance.name) } else { String::new() };
         let operations = operations_as_json(&self.operations)?;
-        for_each("operations", &operations, |it: Operation| it.prefixed(&name_prefix).collect(state))?;
-        if self.error.is_some() {
-            return Ok(());
+        let mut not_yet = None;
+        for_each("operations", &operations, |it: Operation| {
+            if it.operation != "NotYet" {
+                return it.prefixed(&name_prefix).collect(state);
+            }
+            let delay = it.delay_seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+            let retry_after_ms = delay.and_then(|delay| delay.as_millis().try_into().ok());
+            let code = Code::HookNotYet.as_str().to_owned();
+            not_yet = Some(HookError { code, message: it.reason, hint: None, retry_after_ms });
+            Ok(())
+        })?;
+        if self.error.is_some() || not_yet.is_some() {
+            return Ok(not_yet);
         }
         for_each("settings patches", &self.config_values, |it: ValuesPatch| {
             bad(format!("it changes the setting {}, but settings belong to the user: set a value instead", it.path))
@@ -138,7 +160,8 @@ impl Response {
             it.collect(state, &prefix, options.has_root_values)
         })?;
         for_each("metrics", &self.metrics, |it: Metric| it.collect(state))?;
-        for_each("webhook responses", &self.review, |it: Review| it.collect(state))
+        for_each("webhook responses", &self.review, |it: Review| it.collect(state))?;
+        Ok(None)
     }
 }
 

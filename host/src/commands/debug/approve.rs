@@ -48,7 +48,7 @@ impl Pending {
         };
         let permissions = serde_json::from_value(object["status"]["pendingApproval"].clone()).ok();
         let id = match (&permissions, status::status(&object).pending_deletion) {
-            (Some(pending), _) => permissions::request(&application, &object, pending).id(),
+            (Some(pending), _) => permissions::id(&permissions::request(&application, &object, pending), pending),
             (None, Some(deletion)) => deletion.id,
             (None, None) => {
                 return Err(refuse(Code::NothingToApprove.as_str(), "nothing is waiting for approval".to_owned()));
@@ -71,7 +71,7 @@ impl Pending {
         let Self { application, object, id, .. } = self;
         if let Some(pending) = &self.permissions {
             let request = permissions::request(application, object, pending);
-            let review = Box::pin(permissions::review(session, &request, &pending.version)).await?;
+            let review = Box::pin(permissions::review(session, &request, pending)).await?;
             return Ok(Review::Permissions(Box::new(review)));
         }
         let status = status::status(object);
@@ -92,7 +92,13 @@ impl Pending {
     pub(crate) async fn approve(&self, session: &Session) -> Result<Option<String>, Report> {
         if let Some(pending) = &self.permissions {
             let request = permissions::request(&self.application, &self.object, pending);
-            return session.within(async { session.cluster.approve(&request).await.map_err(refusal) }).await.map(Some);
+            let approve = async {
+                match permissions::attachments(&request, pending) {
+                    Some(attachments) => session.cluster.approve_attachments(&attachments).await,
+                    None => session.cluster.approve(&request).await,
+                }
+            };
+            return session.within(async { approve.await.map_err(refusal) }).await.map(Some);
         }
         let annotate = session.cluster.annotate_application(&self.application, APPROVE_DELETION, Some(&self.id));
         session.within(async { annotate.await.map_err(refusal) }).await?;

@@ -137,6 +137,7 @@ pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
         (revisions(list.items.iter().map(|it| &it.revision), style), difference::Budget::default());
     for change in list.items.iter().flat_map(|it| &it.changes) {
         text += &format!("\n{}\n", cell(&change.object));
+        text.extend(change.edits.iter().map(|it| format!("  # {}\n", cell(it))));
         let lines = difference::of(change.before.as_ref(), change.after.as_ref(), &mut budget);
         difference::difference(&mut text, &lines, false);
     }
@@ -166,6 +167,8 @@ pub(super) fn status(it: &Status, style: Style) -> String {
         ("operator", said(&it.operator.state, &it.operator.message, 14)),
     ];
     let facts = facts.into_iter().chain(it.urls.iter().flatten().map(|it| ("url", cell(&it.url))));
+    let facts =
+        facts.chain(it.outputs.iter().flatten().map(|(name, text)| ("output", cell(&format!("{name}={text}")))));
     let conditions = it.conditions.iter().flatten();
     let conditions =
         conditions.map(|it| cells![it.kind, it.status, it.reason, it.message, age(&it.last_transition_time)]);

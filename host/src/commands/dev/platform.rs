@@ -115,6 +115,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
 }
 
 fn script(args: &Dev) -> Result<Script, Report> {
+    args.attachments.refuse_for_modules()?;
     let script = crate::local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     if args.name.is_some() || args.grants.is_some() || !script.settings.is_empty() || !script.change.settings.is_empty()
     {

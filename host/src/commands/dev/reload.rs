@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use barbless_domain::attachment::FIELDS;
 use barbless_domain::package::Package;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
@@ -25,7 +26,8 @@ type Files = BTreeMap<PathBuf, (u64, Option<SystemTime>)>;
 
 /// Polls sizes and timestamps, which works on every file system.
 pub(super) struct Watcher {
-    root: PathBuf,
+    /// The package, and the files of `--attach`.
+    roots: Vec<PathBuf>,
     /// What `dev` itself writes, and what it does not load again.
     ignored: Vec<PathBuf>,
     loaded: Files,
@@ -39,7 +41,8 @@ impl Watcher {
         let root = canonical(&args.package);
         let own = args.data_dir.iter().chain(&args.kubeconfig).map(canonical);
         let ignored = own.chain(["dev.yaml", "tests"].map(|it| root.join(it))).collect();
-        let mut watcher = Self { root, ignored, loaded: Files::new(), last: Files::new(), next: Instant::now() };
+        let roots = args.attachments.attach.iter().map(canonical).chain([root]).collect();
+        let mut watcher = Self { roots, ignored, loaded: Files::new(), last: Files::new(), next: Instant::now() };
         watcher.loaded = watcher.files();
         watcher
     }
@@ -68,7 +71,7 @@ impl Watcher {
     }
 
     fn files(&self) -> Files {
-        let (mut files, mut pending) = (Files::new(), vec![self.root.clone()]);
+        let (mut files, mut pending) = (Files::new(), self.roots.clone());
         while let Some(path) = pending.pop() {
             let Ok(metadata) = path.symlink_metadata() else { continue };
             if !metadata.is_dir() {
@@ -99,7 +102,12 @@ pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watc
             Report::new(Code::BadName.as_str(), "the name of the package changed").hint("start barbless dev again")
         );
     }
-    let spec = json!({"packageVersion": manifest.version.to_string()});
+    let mut spec = json!({"packageVersion": manifest.version.to_string()});
+    if let Some(attachments) = args.attachments.read()? {
+        for field in FIELDS {
+            spec[field] = attachments.fields.get(field).cloned().unwrap_or_default();
+        }
+    }
     session.cluster.patch_application(&session.id, &spec).await?;
     session.observer.abort();
     session.handle.stop();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use barbless_cluster::{Record, SeenApplication};
+use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
@@ -56,6 +57,13 @@ impl Draft {
         match spec.as_object_mut() {
             Some(spec) if settings.is_empty() => drop(spec.remove("settings")),
             _ => spec["settings"] = settings.into(),
+        }
+        // Without an Application, only the record has them.
+        let recorded = release.current().filter(|_| release.application.is_none()).and_then(Record::identity);
+        let attachments =
+            request.attachments.clone().or(recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all)));
+        if let Some((attachments, spec)) = attachments.zip(spec.as_object_mut()) {
+            attachments.write(spec);
         }
         // Without an operator, nobody would end the attempt later.
         let timeout = args.timeout.or((reconciler == Reconciler::ThisProcess).then(|| request.timeout()));

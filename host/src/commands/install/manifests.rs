@@ -41,17 +41,19 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     if repository.object().is_some() {
         draft.object["metadata"]["annotations"][AWAIT_PACKAGE] = "true".into();
     }
-    let Preview { permissions, .. } = match &session {
+    let preview = match &session {
         Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,
         None => Box::pin(preview_offline(request, &draft)).await?,
     };
     let (application, package) = (&release.id, &request.manifest.name);
-    let approval = ApprovalRequest { application, repository: &repository.name, package, permissions: &permissions };
+    let approval =
+        ApprovalRequest { application, repository: &repository.name, package, permissions: &preview.permissions };
     let own_namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
     let objects = [
         args.create_namespace.then_some(own_namespace),
         repository.object(),
         Some(barbless_cluster::approval_object(&approval)),
+        preview.attachment_request(&approval).as_ref().map(barbless_cluster::attachment_approval_object),
         Some(draft.object),
     ];
     let objects: Vec<Value> = objects.into_iter().flatten().collect();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use barbless_domain::approval::APPROVE_DELETION;
+use barbless_domain::attachment;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
@@ -11,7 +12,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::request::RETRY;
-use barbless_engine::format::text_of;
+use barbless_engine::format::{list, text_of};
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_operator::inspect_api::status::Operator;
@@ -84,8 +85,13 @@ pub(super) async fn apply(
             to_approve(session, request, ApprovalRequest { permissions, ..unapproved }).await?
         }
     };
-    let approval =
-        permissions.iter().map(|_| format!("approve these permissions for {package} in {}", release.id.namespace()));
+    let mut attachments = preview.as_ref().and_then(|it| it.attachment_request(&unapproved));
+    if attachments.is_some() {
+        let approvals = ask_if_allowed(session, session.cluster.approvals()).await?;
+        attachments = attachments.filter(|request| approvals.is_some_and(|all| request.check(&all).is_err()));
+    }
+    let approved = permissions.iter().map(|_| "permissions").chain(attachments.iter().map(|_| "attachments"));
+    let approval = approved.map(|what| format!("approve these {what} for {package} in {}", release.id.namespace()));
     let verb = if release.application.is_some() { "update" } else { "create" };
     let application = format!("{verb} Application {}/{}", release.id.namespace(), release.id.name());
     let unknown = release.require_known().err().map(|_| {
@@ -111,6 +117,11 @@ pub(super) async fn apply(
     {
         output::tell("you may not approve permissions; an administrator has to, if the grant requires it");
     }
+    if let Some(request) = &attachments
+        && ask_if_allowed(session, session.cluster.approve_attachments(request)).await?.is_none()
+    {
+        output::tell("you may not approve attachments; an administrator has to, if the grant requires it");
+    }
     let written = write(session, release, draft).await?;
     let confirmed = preview.and_then(|it| it.data_loss).map(|it| it.objects);
     Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
@@ -124,6 +135,9 @@ fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -
         Some(Code::Forbidden | Code::ClusterReadForbidden | Code::RbacMissing) => true,
         Some(Code::KindNotServed) => !draft.object["spec"]["dependsOn"].is_null(),
         Some(Code::SettingsInvalid | Code::ValuesInvalid) => false,
+        Some(Code::BadAttachment | Code::EditFailed | Code::ExtensionNotFound | Code::PatchMatchesNothing) => false,
+        // The operator has folders and registry credentials of its own.
+        _ if list(&draft.object["spec"]["extensions"]).iter().any(|it| !it["packageRepositoryName"].is_null()) => true,
         _ => request.has_hooks || (report.exit == Exit::Denied && !request.is_bare),
     }
 }
@@ -150,7 +164,7 @@ async fn write(session: &Session, release: &Release, mut draft: Draft) -> Result
             ask(session, session.cluster.replace_spec(live, &draft.object["spec"], &draft.annotations)).await?
         }
     };
-    for field in ["release", "dependsOn"] {
+    for field in ["release", "dependsOn"].into_iter().chain(attachment::FIELDS) {
         if written["spec"][field].is_null() && !draft.object["spec"][field].is_null() {
             tracing::warn!("spec.{field} was dropped because the operator's CRDs are older than this command");
         }

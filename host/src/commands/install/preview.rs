@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
 use barbless_domain::approval::{APPROVAL_REQUIRED, PendingDeletion};
+use barbless_domain::attachment::Resolved;
+use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::Permission;
@@ -31,7 +33,17 @@ pub(super) struct Preview {
     /// What the package declares, or what a bare chart's render needs.
     pub(super) permissions: Vec<Permission>,
     pub(super) hooks: Vec<HookDeclaration>,
+    pub(super) attachments: Vec<Resolved>,
     pub(super) data_loss: Option<PendingDeletion>,
+}
+
+impl Preview {
+    /// The approval that its attachments may need, if it has any.
+    pub(super) fn attachment_request<'a>(&self, of: &ApprovalRequest<'a>) -> Option<AttachmentRequest<'a>> {
+        let (ApprovalRequest { application, repository, package, .. }, references) =
+            (*of, references(&self.attachments));
+        (!references.is_empty()).then_some(AttachmentRequest { application, repository, package, references })
+    }
 }
 
 /// How a dry run is set up.
@@ -78,6 +90,7 @@ pub(super) async fn of(
     let mut instance = instance((&seen.id, &manifest.name), Arc::clone(&bundles), &setup.grants, &manifest.permissions);
     instance.auto_grant = setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new);
     instance.is_standalone = setup.is_standalone;
+    instance.repositories = Some(args.attachments.repositories(&cluster));
     let mut input = ApplicationInput { options: seen.options(), desired: seen.desired };
     let (desired, sources) = (&mut input.desired, seen.application.spec.settings_sources());
     desired.settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, &desired.settings)).await?;
@@ -112,5 +125,5 @@ pub(super) async fn of(
         return Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) });
     }
     let permissions = if request.is_bare { run.granted } else { manifest.permissions.clone() };
-    Ok(Preview { plan, permissions, hooks: run.hooks, data_loss: run.pending_deletion })
+    Ok(Preview { plan, permissions, hooks: run.hooks, attachments: run.attachments, data_loss: run.pending_deletion })
 }

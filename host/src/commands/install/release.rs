@@ -139,7 +139,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Report> {
 }
 
 /// An Application with only the names of a release.
-pub(super) fn skeleton(namespace: &str, name: &str) -> Value {
+pub(crate) fn skeleton(namespace: &str, name: &str) -> Value {
     let own_name = application_name(name);
     let release = if own_name == name { json!({}) } else { json!({"name": name}) };
     json!({
@@ -153,7 +153,7 @@ pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Rep
     Ok(parse(&skeleton(namespace, name))?.id)
 }
 
-pub(super) fn parse(application: &Value) -> Result<SeenApplication, Report> {
+pub(crate) fn parse(application: &Value) -> Result<SeenApplication, Report> {
     SeenApplication::parse(application).map_err(|bad| bad.failure().into())
 }
 

@@ -99,6 +99,7 @@ pub(super) async fn apply(
     let bundles = Arc::new(Folder::new(&chart.path));
     let mut instance = preview::instance((&release.id, &manifest.name), bundles, &grants, &preview.permissions);
     instance.skip_helm_hooks = args.no_hooks;
+    instance.repositories = Some(args.attachments.repositories(&session.cluster));
     let seen = draft.seen()?;
     let input = ApplicationInput { options: seen.options(), desired: seen.desired };
     Box::pin(reconcile(session, instance, draft.object, input, request.timeout())).await?;

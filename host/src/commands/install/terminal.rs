@@ -30,6 +30,7 @@ pub(super) fn show(request: &Request<'_>, release: &Release, preview: &Preview) 
     }
     output::print(&plan::text::print(&plan, coloured()))?;
     show_permissions(release, &preview.permissions)?;
+    section("attachments", preview.attachments.iter().map(|it| it.summary(&release.id)))?;
     section("DATA IS DELETED", preview.data_loss.iter().flat_map(|it| it.objects.clone()))
 }
 

@@ -161,7 +161,8 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         ..Desired::default()
     };
     let input = ApplicationInput { desired, options: release::parse(&application)?.options() };
-    let instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
+    let mut instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
+    instance.repositories = Some(crate::cli::AttachFlags::default().repositories(&session.cluster));
     Box::pin(standalone::reconcile(session, instance, application, input, args.timeout)).await?;
     output::print(&format!("\n{release} is uninstalled\n"))
 }

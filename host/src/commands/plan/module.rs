@@ -23,6 +23,7 @@ use crate::local_platform::{self, LocalPlatform};
 /// Its identity, unless the cluster has the modules in another namespace.
 pub(super) fn identity(args: &Plan, manifest: &Manifest) -> Result<ApplicationId, Report> {
     let usage = |message: &str| Err(Report::new(Code::BadArguments.as_str(), message).exit(Exit::Usage));
+    args.attachments.refuse_for_modules()?;
     if manifest.name == ApplicationId::GLOBAL {
         return usage("the global hooks have no release to plan");
     }

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::hook::{
-    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, Trigger,
+    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, RELEASE_SNAPSHOT,
+    RENDERED_SNAPSHOT, Stage, Trigger,
 };
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
 use barbless_domain::reason::Code;
+use barbless_domain::release::transition::Transition;
 use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values::Values;
 use barbless_engine::reconciler::HookTestRunner;
@@ -65,7 +67,7 @@ pub(super) async fn prepare(
             None
         }
     };
-    let snapshots = snapshots_of(case, document, trial, hook, &mut problems).await;
+    let snapshots = snapshots_of(case, document, trial, (hook, &trigger), &mut problems).await;
     let Some(values) = values.filter(|_| problems.is_empty()) else { return Err(problems) };
     let computed = values.computed();
     let input = RunInput {
@@ -170,17 +172,22 @@ async fn snapshots_of(
     case: &Case,
     document: &Document,
     trial: &HookTestRunner,
-    hook: &HookDeclaration,
+    (hook, trigger): (&HookDeclaration, &Trigger),
     problems: &mut Vec<Problem>,
 ) -> BTreeMap<String, SnapshotState> {
     let pointer = join(&case.pointer, "snapshots");
+    let reserved = match trigger {
+        Trigger::Lifecycle(Stage::AfterRender) => Some(RENDERED_SNAPSHOT),
+        Trigger::Lifecycle(stage) if stage.knows_release() && !trial.instance().is_module => Some(RELEASE_SNAPSHOT),
+        _ => None,
+    };
     let known: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
-    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str())) {
+    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str()) && reserved != Some(name)) {
         let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
         let problem = document.problem(Code::UnknownBinding.as_str(), &join(&pointer, name), message);
         problems.push(Problem { hint: Some(like(name, &known, "its kubernetes bindings are")), ..problem });
     }
-    let mut snapshots = BTreeMap::new();
+    let mut snapshots = BTreeMap::from_iter(reserved.map(|name| (name.to_owned(), reserved_snapshot(case, name))));
     for binding in hook.kubernetes() {
         let pointer = join(&pointer, &binding.name);
         let items = match case.snapshots.get(&binding.name) {
@@ -201,6 +208,22 @@ async fn snapshots_of(
         snapshots.insert(binding.name.clone(), SnapshotState::Ready(Arc::new(snapshot)));
     }
     snapshots
+}
+
+/// The rendered objects in the order of the case, or the release. By default, that is an installation.
+fn reserved_snapshot(case: &Case, name: &str) -> SnapshotState {
+    let item = |object: &Value| {
+        let (namespace, name) = barbless_domain::snapshot::key_of(object);
+        SnapshotItem::new(namespace, name, object.clone(), None)
+    };
+    let items = match case.snapshots.get(name) {
+        Some(Given::Objects(objects)) => objects.iter().map(item).collect(),
+        Some(Given::Projections(items)) => items.clone(),
+        Some(Given::NotSynchronised(reason)) => return SnapshotState::NotSynchronised(reason.clone()),
+        None if name == RELEASE_SNAPSHOT => vec![item(&Transition::default().describe("", ""))],
+        None => Vec::new(),
+    };
+    SnapshotState::Ready(Arc::new(Snapshot::new(items.into_iter().map(Arc::new).collect())))
 }
 
 async fn projected(

@@ -58,7 +58,7 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
         case.insert(key.to_owned(), value);
     };
     put("name", json!(name));
-    put("hook", json!(input.hook));
+    put("hook", json!(barbless_domain::attachment::declared_name(&input.hook)));
     put("trigger", trigger_of(&input.trigger));
     if input.attempt != 1 {
         put("attempt", json!(input.attempt));

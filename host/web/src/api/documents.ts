@@ -42,6 +42,8 @@ export interface ApplicationRow {
 
 /** What a version would change if its permissions were approved. */
 export interface ApprovalPlan {
+  /** Set if the request is for attachments. */
+  attachments?: ReviewedAttachment[];
   id: string;
   objects: PlannedObject[];
   operations: PlannedOperation[];
@@ -50,6 +52,7 @@ export interface ApprovalPlan {
 }
 
 export interface ApprovalSpec {
+  attachments?: string[];
   namespaces: string[];
   packageName: string;
   packageRepositoryName: string;
@@ -198,6 +201,8 @@ export interface ObjectChange {
   after: unknown;
   /** Null if the object was added. */
   before: unknown;
+  /** What patches and `afterRender` hooks did to the object in this revision. */
+  edits?: string[];
   /** `KIND/NAME` */
   object: string;
 }
@@ -311,8 +316,17 @@ export interface RenderedObject {
   source: string;
 }
 
+/** A patch, inline hook or extension that waits for approval. */
+export interface ReviewedAttachment {
+  /** Its name, kind and permissions. */
+  summary: string;
+  /** The patch, the script or the settings. */
+  text: string;
+}
+
 /** The operator's plan, or with `unavailable` and `hint` why there is none. */
 export interface ReviewedPlan {
+  attachments?: ReviewedAttachment[];
   hint: string | null;
   id?: string;
   objects?: PlannedObject[];
@@ -514,6 +528,7 @@ export interface Status {
   namespace: string | null;
   observedGeneration: number | null;
   operator: OperatorStatus;
+  outputs?: Record<string, string>;
   package: string | null;
   /** What waits for approval: `permissions` or `deletion`. */
   pending: string | null;

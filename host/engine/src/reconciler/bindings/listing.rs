@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use barbless_cluster::Observation;
+use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
 use barbless_domain::identity::Gvk;
@@ -24,14 +25,14 @@ use crate::reconciler::templates::read_crds;
 pub(crate) async fn snapshots(bindings: &Bindings) -> Result<(), Failure> {
     let package = bindings.packages.current()?;
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
-    for hook in package.hooks.iter().map(|hook| &hook.declaration) {
+    for (package, Hook { declaration: hook, .. }) in package.all_hooks() {
         for binding in hook.kubernetes() {
             let store = if is_not_installed_yet(&bindings.env, &package.package, binding).await {
                 let mut store = SnapshotStore::new(binding);
                 store.replace(Vec::new());
                 store
             } else {
-                listed(bindings, &package, hook, binding).await?
+                listed(bindings, package, hook, binding).await?
             };
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }

@@ -35,12 +35,12 @@ pub(crate) enum Sharing {
 
 impl Selection {
     pub(crate) async fn of(
-        env: &Environment,
+        env: &Arc<Environment>,
         package: &Arc<LoadedPackage>,
         hook: &HookDeclaration,
         binding: &KubernetesBinding,
     ) -> Result<Self, Failure> {
-        let id = &env.id;
+        let (id, env) = (&env.id, package.environment(env));
         let gvk = Gvk::parse(&binding.api_version, &binding.kind)
             .map_err(|error| Code::BadBinding.failure(error.to_string()))?;
         let scope = match env.cluster.resolve(&gvk).await {
@@ -93,6 +93,7 @@ impl Selection {
 
     fn has(&self, env: &Environment, object: &Value) -> bool {
         let namespace = &object["metadata"]["namespace"];
+        let env = self.package.attached.as_ref().map_or(env, |it| &*it.env);
         (self.namespaces.is_empty() || self.namespaces.iter().any(|name| namespace == name))
             && grant::sees(&env.id, &permissions::with_granted(env, &self.package.grant), &self.spec.gvk, object)
     }

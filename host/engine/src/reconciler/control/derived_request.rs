@@ -4,7 +4,7 @@ use barbless_domain::approval::PendingSubject;
 use barbless_domain::event::Answer;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::input::Intent;
-use barbless_domain::reason::ExitClass;
+use barbless_domain::reason::{Code, ExitClass};
 
 use super::Parts;
 use super::dry_run::dry_run;
@@ -16,12 +16,13 @@ use crate::reconciler::gate::approvals;
 pub(super) async fn complete(parts: &Parts, intent: &Intent, answer: Answer) -> Answer {
     let lacks_permissions = match &answer {
         Answer::NeedsApproval(pending) => {
-            matches!(&pending.subject, PendingSubject::Permissions(it) if it.version == intent.desired.version)
+            matches!(&pending.subject, PendingSubject::Permissions(it) if it.version == intent.desired.version && it.attachments.is_empty())
         }
         Answer::Failed(failure) => ExitClass::of(&failure.reason) == ExitClass::Denied,
         _ => false,
     };
-    if !lacks_permissions || intent.is_uninstalling() {
+    let is_about_attachments = answer.failure().is_some_and(|it| it.reason == Code::AttachmentsDenied);
+    if !lacks_permissions || is_about_attachments || intent.is_uninstalling() {
         return answer;
     }
     Box::pin(request(parts, intent)).await.unwrap_or(answer)
@@ -38,7 +39,7 @@ async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
     let manifest = source.manifest().ok()?;
     let request = ApprovalRequest { application: &env.id, repository, package: &manifest.name, permissions: &[] };
     let approved = ApprovalRequest { permissions: &request.widest(&approvals), ..request };
-    let Trial { services, mut instance, input } = Trial::new(parts, intent, &approved)?;
+    let Trial { services, mut instance, input } = Trial::new(parts, intent, &approved.approval())?;
     instance.auto_grant = Some(AutoGrant::new(Purpose::Request));
     let needed = Box::pin(dry_run(services, instance, input)).await.granted;
     let permissions = ApprovalRequest { permissions: &needed, ..request }.with_widest(&approvals);

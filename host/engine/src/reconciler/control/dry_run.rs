@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
+use barbless_domain::attachment::Resolved;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::grant::{Permission, needs};
@@ -58,6 +59,8 @@ pub struct DryRun {
     pub granted: Vec<Permission>,
     /// The hooks of the package.
     pub hooks: Vec<HookDeclaration>,
+    /// The attachments, if they could be loaded.
+    pub attachments: Vec<Resolved>,
     /// The loss of data that the apply would wait for.
     pub pending_deletion: Option<PendingDeletion>,
 }
@@ -145,6 +148,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         }
     }
     result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
+    result.attachments = parts.packages.current().map(|it| it.attachments.resolved.to_vec()).unwrap_or_default();
     if let Some(auto_grant) = &parts.env.instance.auto_grant {
         result.granted = needs::consolidate(&auto_grant.findings().granted);
     }

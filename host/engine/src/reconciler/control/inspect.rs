@@ -54,7 +54,7 @@ impl Handle {
         let Computed { values, settings, .. } = parts.packages.documents();
         let plan = parts.release.cache().planned.as_ref().map(|planned| Arc::clone(&planned.plan));
         let mut snapshots = Vec::new();
-        for (loaded, hook) in package.iter().flat_map(|loaded| loaded.hooks.iter().map(move |hook| (loaded, hook))) {
+        for (loaded, hook) in package.iter().flat_map(LoadedPackage::all_hooks) {
             let mut states = parts.bindings.snapshots_of(loaded, hook.name());
             for binding in hook.declaration.kubernetes() {
                 snapshots
@@ -121,7 +121,8 @@ impl Inspection {
         let reads_secrets = self.package.as_ref().is_none_or(|loaded| {
             // The repository may have shared its credentials earlier.
             let names_credentials = |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|it| it.contains("dockercfg"));
-            reads_objects(&loaded.grant.permissions) || loaded.package.source.iter().any(|it| names_credentials(it.1))
+            loaded.with_attachments().any(|it| reads_objects(&it.grant.permissions))
+                || loaded.package.source.iter().any(|it| names_credentials(it.1))
         });
         RevisionMask::new(history, &instance.redactor, known, id.is_module() || has_credentials || reads_secrets)
     }
@@ -185,9 +186,8 @@ impl Inspection {
 
     /// The kind that a binding of a recorded run watched. Unknown once the component has been replaced.
     pub fn kind_of(&self, record: &RunRecord, binding: &str) -> Option<&str> {
-        let package = self.package.as_ref()?;
+        let (package, hook) = self.package.as_ref()?.all_hooks().find(|(_, hook)| hook.name() == record.hook)?;
         package.components.get(&record.hook).filter(|it| it.digest == record.component)?;
-        let hook = package.hooks.iter().find(|hook| hook.name() == record.hook)?;
         hook.declaration.kubernetes().find(|it| it.name == binding).map(|it| it.kind.as_str())
     }
 
@@ -197,7 +197,7 @@ impl Inspection {
         let platform = self.parts.env.services.platform.borrow().clone();
         let unmet = manifest.map(|it| it.requirements.unmet(&platform.seen_by(&it.name))).unwrap_or_default();
         let mut schedules = Vec::new();
-        for hook in self.package.iter().flat_map(|package| &package.hooks) {
+        for (_, hook) in self.package.iter().flat_map(LoadedPackage::all_hooks) {
             for (name, schedule) in &hook.schedules {
                 // An interval counts from its last tick, which only its timer knows.
                 let known = self.app.is_listening() && !schedule.as_str().contains("@every");
@@ -231,9 +231,9 @@ impl Inspection {
         let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
         let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
         let package = self.package.as_ref().map(|loaded| {
-            let hooks = loaded.hooks.iter().map(|hook| HookState {
+            let hooks = loaded.all_hooks().map(|(owner, hook)| HookState {
                 component: hook.component.clone(),
-                digest: loaded.components.get(hook.name()).map(|it| it.digest.clone()),
+                digest: owner.components.get(hook.name()).map(|it| it.digest.clone()),
                 ..convert(&hook.declaration)
             });
             PackageState {

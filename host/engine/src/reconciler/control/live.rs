@@ -261,6 +261,8 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     match (&answer, answer.failure()) {
         // Not being ready is a state, which the status reports.
         (Answer::Failed(_), _) if is_probe => {}
+        // The record of the run has said so.
+        (_, Some(failure)) if failure.reason == Code::HookNotYet => {}
         (_, Some(failure)) => {
             crate::spans::fail(&tracing::Span::current(), &failure.reason);
             parts.env.notice(Notice::Failed { what, failure: failure.clone() });
@@ -291,7 +293,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
 fn is_readiness_probe(packages: &Packages, effect: &Effect) -> bool {
     let Effect::RunHook { hook, trigger: Trigger::Schedule(name), .. } = effect else { return false };
     let package = packages.current();
-    package.is_ok_and(|package| package.declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
+    package.is_ok_and(|package| package.owner_of(hook).declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
 }
 
 fn outcome(answer: &Answer) -> String {

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Role, harmless};
+use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::event::{Desired, Failure, Recorded};
-use barbless_domain::grant::approval::{AWAITING_APPROVAL, ApprovalRequest};
+use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions, Intent};
 use barbless_domain::reason::Code;
 use serde_json::Value;
@@ -12,11 +13,11 @@ use serde_json::Value;
 use super::Parts;
 use super::dry_run::dry_run;
 use super::handle::Handle;
-use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation};
+use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment};
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::records;
+use crate::reconciler::{gate, records};
 
 /// The inputs of a dry run in which a request counts as approved. It writes nothing and sends no HTTP request.
 pub(super) struct Trial {
@@ -27,12 +28,18 @@ pub(super) struct Trial {
 
 impl Trial {
     /// `None` if the application has no configured grant.
-    pub(super) fn new(parts: &Parts, intent: &Intent, request: &ApprovalRequest<'_>) -> Option<Self> {
+    pub(super) fn new(parts: &Parts, intent: &Intent, assumed: &Approval) -> Option<Self> {
         let Environment { id, cluster, services, instance: live, .. } = &*parts.env;
         let Grants::Configured(trust) = &live.grants else { return None };
         let grants = Grants::Configured(trust.clone().without_http());
         let mut instance = Instance::new(id.clone(), Arc::clone(&live.bundles), grants);
-        instance.approval_source = Some(ApprovalSource::only(request));
+        // An approval of attachments and one of the package do not stand in for each other.
+        let known = live.approval_source.as_ref().and_then(ApprovalSource::known).unwrap_or_default();
+        let others = known.iter().filter(|it| it.attachments.is_empty() != assumed.attachments.is_empty());
+        let approvals = others.chain([assumed]).cloned().collect();
+        instance.approval_source = Some(ApprovalSource::fixed(&assumed.package_repository_name, approvals));
+        instance.repositories.clone_from(&live.repositories);
+        instance.attachment_limits.clone_from(&live.attachment_limits);
         instance.redactor = Arc::clone(&live.redactor);
         let cluster = Cluster::new(harmless(cluster.client().clone()));
         let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
@@ -50,7 +57,21 @@ impl Handle {
         let revoked = || {
             let parts = self.parts.upgrade()?;
             let (current, source) = (parts.packages.current().ok()?, parts.env.instance.approval_source.as_ref()?);
-            let approvals = source.approvals.borrow().clone()?.ok()?;
+            let (approvals, attachments) = (source.known()?, &current.attachments.resolved);
+            let attached = AttachmentRequest {
+                application: &parts.env.id,
+                repository: &source.repository,
+                package: &current.package.manifest.name,
+                references: references(attachments),
+            };
+            if gate::attachments::need_approval(&parts.env, attachments) == Ok(true)
+                && attached.check(&approvals).is_err()
+            {
+                return Some(true);
+            }
+            if !matches!(&parts.env.instance.grants, Grants::Configured(trust) if trust.needs_approval()) {
+                return None;
+            }
             let request = ApprovalRequest {
                 application: &parts.env.id,
                 repository: &source.repository,
@@ -63,6 +84,13 @@ impl Handle {
             )
         };
         revoked() == Some(true)
+    }
+
+    /// Whether the repository of one of its extensions requires other signatures now.
+    #[must_use]
+    pub fn is_extension_unverified(&self) -> bool {
+        let current = self.parts.upgrade().and_then(|parts| parts.packages.current().ok());
+        current.is_some_and(|it| it.attachments.is_verification_outdated())
     }
 
     /// What the pending version would change if it were approved. Its hooks and templates run with the requested
@@ -93,7 +121,14 @@ impl Handle {
             package: &package.0.package.manifest.name,
             permissions: &pending.permissions,
         };
-        let Trial { services, instance, input } = Trial::new(&parts, &app.intent(), &request).ok_or_else(nothing)?;
+        let unapproved = parts.packages.data().unapproved.clone().unwrap_or_default();
+        let unapproved = if pending.attachments.is_empty() { &[][..] } else { &unapproved };
+        if references(unapproved) != pending.attachments {
+            return Err(nothing());
+        }
+        let mut assumed = request.approval();
+        assumed.attachments.clone_from(&pending.attachments);
+        let Trial { services, instance, input } = Trial::new(&parts, &app.intent(), &assumed).ok_or_else(nothing)?;
         let cluster = services.cluster.with_record_source(records::source(&parts.env, &app.intent()));
         let take_over = desired.take_over;
         let mut run = Box::pin(dry_run(services, instance, input)).await;
@@ -117,6 +152,10 @@ impl Handle {
         run.failure.iter_mut().for_each(|it| parts.env.instance.redactor.redact_failure(it));
         Ok(ApprovalPlan {
             id: pending.id,
+            // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
+            attachments: (unapproved.iter().filter(|it| !it.attachment.is_required()))
+                .map(|it| ReviewedAttachment { summary: it.summary(id), text: it.text() })
+                .collect(),
             objects: objects.collect(),
             operations: operations.collect(),
             problem: run.failure.map(|it| format!("{}: {}", it.reason, it.message)),

@@ -1,23 +1,26 @@
-//! Reads and watches the sources of `spec.settingsFrom`, and gives the loop the merged settings.
+//! Reads and watches the sources of `spec.settingsFrom` and `scriptFrom`, and gives the loop the merged settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
+use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
 use barbless_domain::input::{ApplicationInput, ApplicationOptions};
 use barbless_domain::reason::Code;
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
-use barbless_domain::values::SETTINGS;
+use barbless_domain::values::{SETTINGS, digest};
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, SelectAll};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::handle::Handle;
+use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::Instance;
+use crate::reconciler::package::attachments::{read_script, script_object};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY: Duration = Duration::from_secs(5);
@@ -61,6 +64,18 @@ async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Re
     })
 }
 
+/// Changes with the scripts of `scriptFrom`. `None` if they cannot be read at the moment.
+async fn scripts_digest(env: &Environment, attachments: &AttachmentSpec) -> Option<String> {
+    let mut scripts = Vec::new();
+    for source in attachments.script_sources() {
+        match tokio::time::timeout(READ_TIMEOUT, read_script(&env.cluster, env.id.namespace(), &source)).await.ok()? {
+            Err(failure) if failure.retry_after_ms.is_some() => return None,
+            script => scripts.push(Value::from(script.ok())),
+        }
+    }
+    Some(if scripts.is_empty() { String::new() } else { digest(&scripts.into()) })
+}
+
 /// Sends an Application's desired state to its loop, and again when a source changes.
 pub struct SpecObserver {
     handle: Handle,
@@ -96,12 +111,18 @@ impl SpecObserver {
             self.undecided = Some(seen.clone());
         }
         let dependencies = std::mem::take(&mut self.options.dependencies);
-        self.options = seen.options();
+        let previous = std::mem::replace(&mut self.options, seen.options()).attachments;
         self.options.dependencies = dependencies;
-        if sources != self.sources
+        let scripts = self.options.attachments.script_sources();
+        let has_other_scripts = scripts != previous.script_sources();
+        if !has_other_scripts {
+            self.options.attachments.scripts_digest = previous.scripts_digest;
+        }
+        if (sources != self.sources || has_other_scripts)
             && let Some(parts) = self.handle.parts.upgrade()
         {
-            let objects: BTreeSet<_> = sources.iter().map(|source| source.object(seen.id.namespace())).collect();
+            let mut objects: BTreeSet<_> = sources.iter().map(|source| source.object(seen.id.namespace())).collect();
+            objects.extend(scripts.iter().map(|source| script_object(seen.id.namespace(), source)));
             let specs = objects
                 .into_iter()
                 .map(|it| WatchSpec { names: vec![it.name], ..WatchSpec::all(it.gvk, Some(it.namespace)) });
@@ -159,6 +180,10 @@ impl SpecObserver {
             }
         }
         desired.settings = self.merged.clone().unwrap_or_default();
+        match Box::pin(scripts_digest(&parts.env, &self.options.attachments)).await {
+            Some(digest) => self.options.attachments.scripts_digest = digest,
+            None => self.retry_at = Some(Instant::now() + RETRY),
+        }
         self.handle.send(Event::Input(Box::new(ApplicationInput { desired, options: self.options.clone() }))).await;
     }
 }

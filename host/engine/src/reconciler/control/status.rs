@@ -26,9 +26,12 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
     let mut pause = PAUSE.0;
     let mut announced = None;
     let mut written: Option<(Status, tokio::time::Instant)> = None;
+    let mut outputs = parts.release.outputs.subscribe();
     loop {
-        if statuses.changed().await.is_err() {
-            return;
+        tokio::select! {
+            biased;
+            changed = statuses.changed() => if changed.is_err() { return },
+            Ok(()) = outputs.changed() => {}
         }
         loop {
             let last = written.as_ref().map(|(status, at)| (status, *at + TRACKING_INTERVAL));
@@ -112,6 +115,7 @@ fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::App
             id: it.id,
             version: it.version,
             permissions: it.permissions,
+            attachments: it.attachments,
         });
     });
     if let Some((settings, endpoints)) =
@@ -119,6 +123,8 @@ fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::App
     {
         let secrets = parts.env.instance.redactor.secrets();
         shown.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
+        let outputs = parts.release.outputs.borrow().clone();
+        shown.outputs = outputs.iter().map(|(name, text)| (secrets.mask_text(name), secrets.mask_text(text))).collect();
         // Only by secret settings: many charts also put their public URL into a Secret.
         let of_settings = Redactor::default();
         of_settings.add_paths(parts.env.instance.redactor.paths());

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::grant::Scope;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT};
 use barbless_domain::identity::Gvk;
-use barbless_domain::operation::Operation;
+use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::package::Problem;
 use barbless_domain::pipeline::Order;
 use barbless_domain::reason::Code;
-use barbless_domain::run::{self, RunInput, RunOutcome, ValuesChange};
+use barbless_domain::run::{self, RunInput, RunOutcome, SnapshotState, ValuesChange};
 use barbless_domain::snapshot::Projected;
 use barbless_domain::values::{Patches, Values};
 use barbless_sandbox::{Recorded, Responder};
@@ -24,6 +24,7 @@ use super::dry_run::{DryRunLoop, Goal};
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::gate::permissions;
+use crate::reconciler::hooks::after_render;
 use crate::reconciler::hooks::external::Granted;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::values::with_global;
@@ -116,6 +117,13 @@ impl HookTestRunner {
     ) -> Result<HookTestResult, Failure> {
         let hook = &input.hook;
         let component = self.package.component(hook)?;
+        if let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT) {
+            let (outcome, _) = component.prepared.run_with(input, &after_render::NoRequests).await;
+            let operations = if outcome.end.is_ok() { outcome.operations.clone() } else { Vec::new() };
+            let mut results = operations.iter().map(|it| (it.clone(), OperationResult::Skipped)).collect();
+            let refused = after_render::apply(&self.parts.runner, &outcome, rendered, &mut results).await.err();
+            return Ok(HookTestResult { outcome, operations, refused, values: Arc::clone(&values.computed().values) });
+        }
         let responder = Granted { test_case: Some(responder), ..Granted::new(&self.parts.env, &self.package) };
         let (outcome, _) = component.prepared.run_with(input, &responder).await;
         let effects = outcome.effects(hook);
@@ -148,7 +156,7 @@ impl HookTestRunner {
         let changed = values
             .apply_hook_changes(hook, changes, self.package.follows_addon_operator(hook))
             .map_err(|problems| report::failure_of(&problems))?;
-        Ok(Arc::clone(&changed.computed().values))
+        Ok(Arc::new(changed.with_outputs()))
     }
 
     /// Asks the grant. A kind that the cluster of the trial does not serve, such as one of a definition of somebody else,

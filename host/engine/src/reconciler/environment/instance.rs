@@ -1,7 +1,9 @@
 //! The configuration of one application.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use barbless_domain::attachment::policy::AttachmentPolicy;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::event::Failure;
@@ -25,6 +27,7 @@ use super::clock::now;
 use super::registrar::Registrar;
 use super::seed::Seed;
 use crate::bundle::Bundles;
+use crate::bundle::extensions::Repositories;
 use crate::redaction::Redactor;
 
 /// What the operator grants.
@@ -58,6 +61,15 @@ impl Grants {
         if let Self::Configured(trust) = self { trust.policy() } else { Policy::audit() }
     }
 
+    /// Which attachments the application may have.
+    pub(crate) fn attachments(&self) -> Cow<'_, AttachmentPolicy> {
+        match self {
+            Self::AsAsked => Cow::Owned(AttachmentPolicy::unrestricted()),
+            Self::Fixed(_) => Cow::default(),
+            Self::Configured(trust) => Cow::Borrowed(trust.attachments()),
+        }
+    }
+
     /// Whether Helm's records may be taken from another namespace. A local command is limited by its user's RBAC instead.
     pub(crate) fn allows_take_over_from(&self, namespace: &str) -> bool {
         match self {
@@ -86,9 +98,20 @@ pub struct Instance {
     /// Internal. The HTTP fields of `grant` in dev.yaml, which add to [`Grants::AsAsked`].
     #[doc(hidden)]
     pub dev_grant: Option<Trust>,
+    /// Internal. Where its extensions come from, unless they ship with Barbless.
+    #[doc(hidden)]
+    pub repositories: Option<Arc<dyn Repositories>>,
+    /// Internal. The limits of its attachments, if they differ from its own.
+    #[doc(hidden)]
+    pub attachment_limits: Option<LimitOverrides>,
+    /// Whether this is what the attachments of an application run with.
+    pub(crate) is_for_attachments: bool,
+    /// Internal. Whether a plan keeps the rendered objects, for `render`.
+    #[doc(hidden)]
+    pub keeps_rendered_objects: bool,
     /// Whether deleting data needs approval.
     pub approval: DeletionApproval,
-    /// Set if its grant has `asApproved`. Without it, such an application never loads.
+    /// Set if its grant has `asApproved` or allows attachments. Without it, such an application never loads.
     pub approval_source: Option<ApprovalSource>,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
@@ -134,12 +157,21 @@ impl Instance {
     /// An application of which nothing is loaded yet.
     #[must_use]
     pub fn new(id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants) -> Self {
+        let redactor = Redactor::of(&id);
+        Self::with_redactor(id, bundles, grants, redactor)
+    }
+
+    fn with_redactor(id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants, redactor: Arc<Redactor>) -> Self {
         Self {
-            redactor: Redactor::of(&id),
+            redactor,
             id,
             bundles,
             grants,
             dev_grant: None,
+            repositories: None,
+            attachment_limits: None,
+            is_for_attachments: false,
+            keeps_rendered_objects: false,
             approval: DeletionApproval::default(),
             approval_source: None,
             auto_grant: None,
@@ -156,6 +188,21 @@ impl Instance {
             known_seed: None,
             moment: None,
             scheduler: None,
+        }
+    }
+
+    /// What its attachments run with. They get no permission on demand, no HTTP destination and no exception to the policy.
+    pub(crate) fn for_attachments(&self) -> Self {
+        let grants = match &self.grants {
+            Grants::Configured(trust) => Grants::Configured(trust.of_attachments()),
+            Grants::AsAsked | Grants::Fixed(_) => Grants::Fixed(Grant::none()),
+        };
+        Self {
+            is_for_attachments: true,
+            operator_namespace: self.operator_namespace.clone(),
+            uid: self.uid.clone(),
+            moment: self.moment,
+            ..Self::with_redactor(self.id.clone(), Arc::clone(&self.bundles), grants, Arc::clone(&self.redactor))
         }
     }
 
@@ -249,7 +296,15 @@ impl ApprovalSource {
     /// A source that approves this request and nothing else.
     #[must_use]
     pub fn only(request: &ApprovalRequest<'_>) -> Self {
-        let approvals = watch::channel(Some(Ok([request.approval()].into()))).1;
-        Self { repository: request.repository.to_owned(), approvals }
+        Self::fixed(request.repository, vec![request.approval()])
+    }
+
+    pub(crate) fn fixed(repository: &str, approvals: Vec<Approval>) -> Self {
+        Self { repository: repository.to_owned(), approvals: watch::channel(Some(Ok(approvals.into()))).1 }
+    }
+
+    /// The approvals, if they have been listed.
+    pub(crate) fn known(&self) -> Option<Arc<[Approval]>> {
+        self.approvals.borrow().clone()?.ok()
     }
 }

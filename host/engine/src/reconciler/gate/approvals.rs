@@ -33,6 +33,11 @@ pub(crate) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[
     if !matches!(&instance.grants, Grants::Configured(trust) if trust.needs_approval()) {
         return Ok(None);
     }
+    all(instance).await.map(Some)
+}
+
+/// The application's repository and all approvals.
+pub(super) async fn all(instance: &Instance) -> Result<(&str, Arc<[Approval]>), Failure> {
     let unknown = |why: &str| Failure {
         retry_after_ms: Some(RETRY_MS),
         ..Code::ApprovalsUnknown
@@ -42,7 +47,7 @@ pub(crate) async fn approvals(instance: &Instance) -> Result<Option<(&str, Arc<[
     let source = instance.approval_source.as_ref().ok_or_else(|| unknown("only the operator reads them"))?;
     let known = source.approvals.clone().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
     let approvals = known.ok_or_else(|| unknown("the operator is stopping"))?.map_err(|why| unknown(&why))?;
-    Ok(Some((&source.repository, approvals)))
+    Ok((&source.repository, approvals))
 }
 
 /// Fails unless the package's request is approved or needs no approval.
@@ -52,7 +57,8 @@ pub(crate) async fn check(env: &Environment, manifest: &Manifest, permissions: &
     let version = manifest.version.to_string();
     match request.check(&version, &approvals) {
         Err(failure) if failure.reason == AWAITING_APPROVAL => {
-            let pending = PendingPermissions { id: request.id(), version, permissions: permissions.to_vec() };
+            let (permissions, attachments) = (permissions.to_vec(), Vec::new());
+            let pending = PendingPermissions { id: request.id(), version, permissions, attachments };
             Err(PendingDecision { failure, subject: PendingSubject::Permissions(pending) }.into())
         }
         checked => Ok(checked?),

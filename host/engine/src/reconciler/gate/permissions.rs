@@ -23,6 +23,9 @@ pub(crate) fn require(
     requested: &[Permission],
     missing: &[MissingPermission],
 ) -> Result<(), Failure> {
+    if env.instance.is_for_attachments {
+        return needs::deny_missing_of_attachment(&env.id, missing);
+    }
     if env.purpose().is_none() {
         return needs::deny_missing_of(&env.id, requested, missing);
     }

@@ -1,11 +1,12 @@
 //! Collects all permissions that one run lacks, so that one edit of the manifest or grant is enough.
 
 use barbless_domain::event::Failure;
-use barbless_domain::grant::needs::{MissingPermission, deny_missing_of};
+use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::operation::Operation;
 
 use crate::reconciler::environment::Environment;
+use crate::reconciler::gate::permissions;
 use crate::reconciler::package::LoadedPackage;
 
 /// One denial for the operations of a run and its denied reads. `None` if no permission is missing.
@@ -29,7 +30,7 @@ pub(crate) async fn of_run(
             missing.extend(lacking);
         }
     }
-    deny_missing_of(&env.id, &package.requested, &missing).err()
+    permissions::require(env, &package.requested, &missing).err()
 }
 
 /// The scope that the grant is asked for.

@@ -82,6 +82,9 @@ impl<'a> Granted<'a> {
     }
 
     async fn http(&self, request: &Request, http: &HttpRequest) -> Result<Response, String> {
+        if self.env.instance.is_for_attachments {
+            return Err("an attachment cannot send HTTP requests".to_owned());
+        }
         check_request(http, self.dry_run)?;
         let url = http::parse(http)?;
         let (destination, requested) = (http::destination(&url)?, requested_hosts(&self.package.package.source));

@@ -13,7 +13,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::external::Granted;
-use super::{HookRunner, check, input};
+use super::{HookRunner, check, check_placeholders, input};
 use crate::reconciler::gate::policy;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::jq::JqPatches;
@@ -60,12 +60,12 @@ pub(crate) async fn run(
     attempt: u32,
     changed: &mut BTreeMap<ObjectRef, bool>,
 ) -> Result<DryRunHook, Failure> {
-    let package = runner.packages.current()?;
-    let component = package.component(hook)?;
+    let (runner, package) = runner.of_hook(hook)?;
+    let (runner, component) = (&runner, package.component(hook)?);
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
     let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
     let input = RunInput { dry_run: true, seed, ..input(runner, &package, hook, trigger.clone(), attempt).0 };
-    let before = Arc::clone(&input.values);
+    let before = runner.packages.documents().values;
     let input = Arc::new(input);
     let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
     let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
@@ -75,7 +75,13 @@ pub(crate) async fn run(
     for operation in effects.operations {
         operations.push(fate(runner, &package, operation, changed).await);
     }
-    let failure = effects.failure.or_else(|| commit_values(&runner.packages, hook, effects.values).err());
+    let mut failure = effects.failure.or_else(|| {
+        let checked = check_placeholders(&runner.env, &package, hook, &outcome);
+        checked.and_then(|()| commit_values(&runner.packages, hook, effects.values).map(drop)).err()
+    });
+    if let Some(waiting) = failure.take_if(|_| outcome.end.is_not_yet()) {
+        runner.env.progress(format!("{}; the plan shows what happens once it stops waiting", waiting.message));
+    }
     for (_, fate) in &operations {
         match fate {
             PredictedResult::Denied(failure) => said.add(&failure.message),

@@ -1,27 +1,19 @@
 //! From a bundle to the active package: fetch, compile, link and activate.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
 use barbless_domain::event::{Answer, Failure, Loaded};
-use barbless_domain::external::http::{MissingGrant, requested_hosts};
 use barbless_domain::input::Intent;
-use barbless_domain::package::PackageType;
 use barbless_domain::reason::Code;
-use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::release::{ReleaseStatus, rendering};
-use barbless_sandbox::{PrepareError, World};
 use serde_json::Value;
 
-use super::jq::Filters;
+use super::link::link;
 use super::requirements::unmet_by;
 use super::values::{over_helm_values, restored, tell, with_global};
-use super::{LinkedComponent, LoadedPackage, Packages, process_options, watch_permissions};
-use crate::reconciler::environment::library::{Compiled, Loan};
+use super::{LoadedPackage, Packages, attachments, process_options, transition};
 use crate::reconciler::gate::{approvals, policy};
 use crate::reconciler::records;
-use crate::report::failure_of;
 
 /// Pause after the API server did not answer while a package was loaded, in milliseconds.
 const RETRY_MS: u64 = 5_000;
@@ -55,7 +47,9 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         tracing::warn!(target: "barbless::application", application = %packages.env.id, "{}", ignored.message);
         packages.env.caution(ignored.message);
     }
-    let mut loaded = link(packages, compiled, loan).await?;
+    let requested = approvals::requested(&packages.env.instance, &compiled.package).await?;
+    let grant = packages.env.instance.grant_for(&requested);
+    let mut loaded = Box::pin(link(packages, (compiled, loan), (requested, grant), None)).await?;
     // The package is good; that the API server does not answer passes.
     let history = records::history(&packages.env, intent).await.map_err(transient)?;
     let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
@@ -70,6 +64,8 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
     }
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
+    // Before the package's own approval: what a bare chart requests follows from its render, which the attachments change.
+    loaded.attachments = Arc::new(Box::pin(attachments::load(packages, intent, &loaded.package, &history)).await?);
     // A bare chart without hooks has only what an approval gives it. The gate checks its Helm delete hooks.
     if !(intent.is_uninstalling() && loaded.package.source.is_bare_chart() && loaded.package.components.is_empty()) {
         approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
@@ -100,9 +96,11 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
     loaded.deployed_settings = comparable.map(|record| record.settings.clone());
     process_options::apply(&mut loaded, active.as_deref(), &history, suspended.as_ref());
+    let loaded = Arc::new(loaded);
+    let transition = transition::of_history(&packages.env.instance.redactor, &loaded.package, &history);
     let facts = Loaded {
         version: found,
-        hooks: loaded.hooks.iter().map(|hook| hook.declaration.clone()).collect(),
+        hooks: loaded.all_hooks().map(|(_, hook)| hook.declaration.clone()).collect(),
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
@@ -112,103 +110,14 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
     data.helm_values = helm_values;
     data.recorded = hook_values;
-    data.candidate = Some(Arc::new(loaded));
+    data.transition = transition;
+    data.candidate = Some(loaded);
     Ok(facts)
 }
 
 /// A failure of the API server, which says nothing about the package or its settings.
 pub(crate) fn transient(failure: Failure) -> Failure {
     Failure { retry_after_ms: Some(RETRY_MS), ..failure }
-}
-
-/// Links the components of a package, and asks the grant for everything that they want.
-async fn link(packages: &Packages, compiled: Compiled, loan: Loan) -> Result<LoadedPackage, Failure> {
-    let Compiled { package, components } = compiled;
-    let id = &packages.env.id;
-    package.expect_type(if id.is_module() { PackageType::Module } else { PackageType::Application })?;
-    let requested = approvals::requested(&packages.env.instance, &package).await?;
-    let grant = packages.env.instance.grant_for(&requested);
-    let missing_grant = || {
-        let instance = &packages.env.instance;
-        let hosts = MissingGrant::of_hosts(&instance.http().0, &requested_hosts(&package.source), None);
-        let imported = components.iter().flat_map(|(_, component)| component.interfaces().iter().copied());
-        instance.with_missing_interfaces(hosts, imported, &grant)
-    };
-    let mut declarations = Vec::new();
-    let mut by_path = BTreeMap::new();
-    let mut checkers = Vec::new();
-    let mut enablers = Vec::new();
-    let mut assessors = Vec::new();
-    for (path, component) in &components {
-        let at = |failure: Failure| Failure { message: format!("{path}: {}", failure.message), ..failure };
-        let digest = component.digest().to_owned();
-        let declared = component.hooks().to_vec();
-        let checks_settings = component.has(World::CheckSettings);
-        let prepared = packages.env.services.sandbox.prepare(component, &packages.env.id, &grant).map_err(|error| {
-            let hint = match error {
-                PrepareError::NotGranted { .. } => missing_grant().to_string(),
-                _ => error.hint(),
-            };
-            at(Failure::new(error.reason(), crate::report::chain(&error)).hint(hint))
-        })?;
-        let linked = Arc::new(LinkedComponent { path: path.clone(), digest, prepared });
-        let decides = component.has(World::CheckEnabled);
-        if decides {
-            if !id.is_module() || id.is_global() {
-                let failure = Code::WrongExport.failure("check-enabled is supported only for modules");
-                return Err(at(failure.hint("remove it: applications have requirements, and global hooks always run")));
-            }
-            enablers.push(Arc::clone(&linked));
-        }
-        // A Go program can consist of a settings check.
-        if !((decides || checks_settings || component.has_only_unbound_hooks()) && declared.is_empty()) {
-            declarations.push(ComponentDeclarations {
-                component: path.clone(),
-                hooks: declared,
-                exports_filter: component.has(World::Filter),
-            });
-        }
-        by_path.insert(path.clone(), Arc::clone(&linked));
-        if component.has(World::AssessHealth) {
-            assessors.push(Arc::clone(&linked));
-        }
-        if checks_settings {
-            checkers.push(linked);
-        }
-    }
-    let mut problems = v1::replace(&mut declarations, &package.bindings);
-    if !id.is_module() {
-        problems.extend(package.bindings.values().flat_map(|configuration| configuration.outside(id.namespace())));
-    }
-    if !problems.is_empty() {
-        return Err(failure_of(&problems));
-    }
-    let hooks = Hooks::check(declarations).map_err(|problems| failure_of(&problems))?;
-    hooks.check_stages(id).map_err(|problems| failure_of(&problems))?;
-    if !packages.env.id.is_module() {
-        hooks.refuse_webhooks().map_err(|problems| failure_of(&problems))?;
-    }
-    let hooks: Vec<Hook> = hooks.iter().cloned().collect();
-    let components: BTreeMap<String, Arc<LinkedComponent>> = hooks
-        .iter()
-        .filter_map(|hook| Some((hook.name().to_owned(), Arc::clone(by_path.get(&hook.component)?))))
-        .collect();
-    let filters = Filters::read(&packages.env.services.sandbox, &packages.jq, &hooks, &package.bindings).await?;
-    let loaded = LoadedPackage {
-        package,
-        requested,
-        grant,
-        hooks,
-        components,
-        checkers,
-        enablers,
-        assessors,
-        filters,
-        deployed_settings: None,
-        object_names: ObjectNames::Undecided,
-        _loan: loan,
-    };
-    Ok(LoadedPackage { grant: watch_permissions::check_all(&packages.env, &loaded).await?, ..loaded })
 }
 
 /// The candidate takes the place of the package in force. What hooks have set stays, in this process or in one before it,
@@ -220,7 +129,7 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
     };
     // A deletion that goes on in another process has no step that checks settings, and its hooks need them all the
     // same. Settings that the schema refuses are as good as none.
-    let hooks = candidate.hooks.iter().map(|hook| hook.name().to_owned()).collect();
+    let hooks = candidate.all_hooks().map(|(_, hook)| hook.name().to_owned()).collect();
     packages.env.services.metrics.keep_hooks(&packages.env.id.to_string(), &hooks);
     let recorded = std::mem::take(&mut data.recorded);
     let patches = match (data.unrestored.take(), &data.values) {

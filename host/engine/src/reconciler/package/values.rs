@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 
+use barbless_domain::attachment;
 use barbless_domain::event::Failure;
+use barbless_domain::grant::{self, Request, Scope};
+use barbless_domain::identity::Gvk;
 use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, Problem};
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
 use barbless_domain::run::ValuesChange;
-use barbless_domain::values::{Computed, Patches, Unfit, Values};
+use barbless_domain::values::{Computed, Patches, Unfit, Values, digest};
 use barbless_sandbox::Verdict;
 use barbless_template as template;
 use serde_json::{Map, Value};
 
-use super::Packages;
 use super::load::transient;
+use super::{LoadedPackage, Packages};
 use crate::reconciler::environment::Environment;
 use crate::reconciler::records;
 use crate::report::failure_of;
@@ -90,13 +93,37 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
             .map(|values| (values, Vec::new()))
     };
     let (values, _) = compute().map_err(|problems| failure_of(&problems))?;
-    let instance = Arc::new(packages.env.instance.identity(&package.package));
+    check_settings(&packages.env, &package, &values.computed().settings).await?;
+    for attachment in package.attachments.packages() {
+        if let Some(attached) = attachment.attached.as_ref().filter(|it| it.settings.is_none()) {
+            let visible = visible_to(packages, attachment, values.computed().clone()).settings;
+            check_settings(&attached.env, attachment, &visible).await?;
+        }
+    }
+    let _one_at_a_time = packages.committing.lock().await;
+    // A hook may have set values while the checks ran; they stay.
+    let (values, unfit) = compute().map_err(|problems| failure_of(&problems))?;
+    tell(&packages.env, &unfit);
+    let mut data = packages.data();
+    data.values = Some(with_global(&packages.env, values));
+    data.helm_values.clone_from(helm_values);
+    data.unrestored = None;
+    Ok(())
+}
+
+/// Asks the components of a package that judge settings.
+pub(super) async fn check_settings(
+    env: &Environment,
+    package: &LoadedPackage,
+    settings: &Arc<Value>,
+) -> Result<(), Failure> {
+    let instance = Arc::new(env.instance.identity(&package.package));
     for checker in &package.checkers {
-        let outcome = checker.prepared.check_settings(&instance, &values.computed().settings).await;
+        let outcome = checker.prepared.check_settings(&instance, settings).await;
         match outcome.answer {
             Ok(Verdict::Allow { warnings }) => {
                 for warning in warnings {
-                    packages.env.caution(warning);
+                    env.caution(warning);
                 }
             }
             Ok(Verdict::Reject { reason }) => {
@@ -110,15 +137,35 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
             }
         }
     }
-    let _one_at_a_time = packages.committing.lock().await;
-    // A hook may have set values while the checks ran; they stay.
-    let (values, unfit) = compute().map_err(|problems| failure_of(&problems))?;
-    tell(&packages.env, &unfit);
-    let mut data = packages.data();
-    data.values = Some(with_global(&packages.env, values));
-    data.helm_values.clone_from(helm_values);
-    data.unrestored = None;
     Ok(())
+}
+
+/// Whether the hooks of a package see the application's secrets. An attachment needs the permission to read all Secrets.
+pub(crate) fn sees_secrets(env: &Environment, package: &LoadedPackage, name: Option<&str>) -> bool {
+    let gvk = &Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
+    let read = Request::Read { gvk, namespace: env.id.namespace(), name, scope: Scope::Namespaced };
+    package.attached.is_none() || grant::allows_hook_read(&env.id, &package.grant, read).into_result().is_ok()
+}
+
+/// The documents as the hooks of a package see them. An attachment always sees the values that it has set itself.
+pub(crate) fn visible_to(packages: &Packages, package: &LoadedPackage, computed: Computed) -> Computed {
+    let Some(attached) = &package.attached else { return computed };
+    let Computed { mut settings, mut values, .. } = computed;
+    if !sees_secrets(&attached.env, package, None) {
+        let secrets = attached.env.instance.redactor.secrets();
+        let mask = |document: &Value| secrets.mask_settings(None, Some(document)).1.unwrap_or_default();
+        let (mut masked, patches) = (mask(&values), packages.patches());
+        let own = patches.entries().iter().filter(|it| attachment::owner(&it.hook) == Some(&attached.name));
+        for ValuesChange { pointer, value } in own.map(|it| &it.change) {
+            let unchanged = values.pointer(pointer).filter(|it| Some(*it) == value.as_ref());
+            if let Some((place, value)) = masked.pointer_mut(pointer).zip(unchanged) {
+                place.clone_from(value);
+            }
+        }
+        (settings, values) = (Arc::new(mask(&settings)), Arc::new(masked));
+    }
+    let settings = attached.settings.clone().unwrap_or(settings);
+    Computed { digest: digest(&values), settings_digest: digest(&settings), settings, values }
 }
 
 /// Gives the values of a module the global values of this moment.
@@ -184,7 +231,8 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
     let changed = values
         .apply_hook_changes(hook, changes, may_hide_settings)
         .map_err(|problems| crate::report::failure_of(&problems))?;
-    let differs = changed.computed().digest != values.computed().digest;
+    let differs = changed.computed().digest != values.computed().digest
+        || changed.patches().outputs() != values.patches().outputs();
     data.values = Some(changed);
     Ok(differs)
 }

@@ -1,5 +1,7 @@
 //! Applies a plan as a new revision.
 
+use std::collections::BTreeMap;
+
 use barbless_cluster::{DeployError, NewRevision};
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Failure};
@@ -13,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
+use crate::reconciler::package::transition;
 use crate::reconciler::{health, records};
 
 /// Applies the plan that was made last.
@@ -45,6 +48,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         take_over: intent.desired.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
+    let revision = (revision, patches.outputs());
     deploy(release, intent, &admitted, revision, Some(identity), planned.conflict_rules(intent)?, token).await?;
     if planned.resumes
         && let Err(error) = release.env.cluster.delete_suspended_release(&release.env.id).await
@@ -67,7 +71,7 @@ pub(crate) async fn deploy(
     release: &Release,
     intent: &Intent,
     admitted: &AdmittedPlan,
-    revision: NewRevision<'_>,
+    (revision, outputs): (NewRevision<'_>, BTreeMap<String, String>),
     mut identity: Option<ReleaseIdentity>,
     rules: Vec<conflict::Rule>,
     token: &CancellationToken,
@@ -84,6 +88,8 @@ pub(crate) async fn deploy(
     redactor.add_settings(revision.settings, None);
     redactor.add_objects(plan.objects().map(|it| &it.object));
     let settings = release.packages.data().public_settings(intent, revision.settings, identity);
+    let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
+    let state = transition::applied(redactor, revision.package_version, revision.settings);
     release.cache().lasting = None;
     let deadline = intent.options.release.timeout.unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
@@ -93,6 +99,8 @@ pub(crate) async fn deploy(
     reported.await;
     result.map_err(deploy_failure)?;
     release.cache().lasting = Some(lasting(plan.inventory()));
+    release.packages.data().transition.record(state, is_rollback, holds);
+    release.publish_outputs(outputs);
     release.cache().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);

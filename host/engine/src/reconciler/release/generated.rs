@@ -177,7 +177,7 @@ async fn lost_values(
         }
     }
     // Hooks generate values too, and there is no telling which keys have them.
-    let suspects_all = history.is_empty() && state.suspended.is_empty() && !package.hooks.is_empty();
+    let suspects_all = history.is_empty() && state.suspended.is_empty() && package.all_hooks().next().is_some();
     let (mut lost, mut secrets) = (Vec::new(), Vec::new());
     let objects = manifests.objects.iter().map(|it| &it.object);
     for manifest in objects.flat_map(|it| it["items"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice)) {

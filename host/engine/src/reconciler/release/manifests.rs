@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::attachment::draft::Change;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::input::Intent;
@@ -13,16 +14,18 @@ use barbless_domain::release::rendering::RenderContext;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
 use barbless_domain::resources;
+use barbless_domain::values::{Computed, digest};
 use barbless_template as template;
 use barbless_template::{GeneratedValues, LookupMask, ReleaseState};
 use serde_json::{Value, json};
 
-use super::Release;
 use super::generated::SecretKeys;
+use super::{Release, after_render};
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
+use crate::reconciler::hooks::after_render::{EditError, RenderInput};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::templates::lookup::ClusterLookup;
 use crate::reconciler::templates::{RENDER_DEADLINE, View, capabilities, render_with_own_crds};
@@ -40,6 +43,8 @@ pub(super) struct Manifests {
     pub(super) generated: GeneratedValues,
     pub(super) new_secret_keys: SecretKeys,
     pub(super) context: Option<RenderContext>,
+    /// What patches and `afterRender` hooks did to the objects.
+    pub(super) changes: Vec<Change>,
 }
 
 impl Manifests {
@@ -62,7 +67,7 @@ pub(super) struct ReleaseRenderer<'a> {
 
 impl ReleaseRenderer<'_> {
     pub(super) async fn manifests(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
-        if !self.package.package.has_chart {
+        if !self.package.package.has_chart && after_render::steps(self.package, self.intent).is_empty() {
             return Ok(Manifests { generated: state.values.clone(), ..Manifests::default() });
         }
         let documents = self.documents();
@@ -189,7 +194,42 @@ impl ReleaseRenderer<'_> {
         self.render_seeded(documents, at, state, self.release.env.instance.seed()?).await
     }
 
+    /// Renders the templates, and lets patches and `afterRender` hooks edit their output.
     async fn render_seeded(
+        &self,
+        documents: &Documents,
+        at: &RenderContext,
+        state: &ReleaseState,
+        seed: Seed,
+    ) -> Result<Result<Manifests, Failure>, Failure> {
+        let rendered = match self.package.package.has_chart {
+            true => Box::pin(self.render_templates(documents, at, state, seed)).await?,
+            false => {
+                Ok(Manifests { generated: state.values.clone(), context: Some(at.clone()), ..Manifests::default() })
+            }
+        };
+        let Ok(mut made) = rendered else { return Ok(rendered) };
+        let steps = after_render::steps(self.package, self.intent);
+        if !steps.is_empty() {
+            let (values, settings) = documents.clone();
+            let input = RenderInput {
+                computed: Computed { digest: digest(&values), settings_digest: digest(&settings), values, settings },
+                now_unix_ms: at.now_unix_ms,
+                seed: self.identity.after_render_seed.as_deref().unwrap_or_default(),
+            };
+            match Box::pin(after_render::apply(self.release, &steps, &input, made.objects)).await {
+                Ok(edited) => (made.objects, made.changes) = edited,
+                Err(EditError::Rejected(failure)) => return Ok(Err(failure)),
+                Err(EditError::Unavailable(failure)) => return Err(failure),
+            }
+        }
+        if let Some(context) = &mut made.context {
+            context.output = Some(release::digest(made.objects.iter().chain(&made.definitions).map(|it| &it.object)));
+        }
+        Ok(Ok(made))
+    }
+
+    async fn render_templates(
         &self,
         (values, settings): &Documents,
         at: &RenderContext,
@@ -258,7 +298,6 @@ impl ReleaseRenderer<'_> {
         }
         let mut at = at.clone();
         at.lookup_mask = json!(output.lookup_mask);
-        at.output = Some(release::digest(objects.iter().chain(&definitions).map(|it| &it.object)));
         Ok(Ok(Manifests {
             objects,
             definitions,
@@ -268,6 +307,7 @@ impl ReleaseRenderer<'_> {
             generated: output.values,
             new_secret_keys: output.new_secret_keys,
             context: Some(at),
+            changes: Vec::new(),
         }))
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::approval::APPROVAL_REQUIRED;
+use barbless_domain::attachment::draft::Change;
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
@@ -13,20 +14,23 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
-    self, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict, data_loss, history, revisions,
-    schema_fields,
+    self, AppliedAttachments, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict, data_loss,
+    history, revisions, schema_fields,
 };
 use jiff::Timestamp;
 
 use super::manifests::ReleaseRenderer;
 use super::progress::MANAGER;
-use super::{Release, adoption, generated, lasting, standalone};
+use super::{Release, adoption, after_render, generated, lasting, standalone};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
 use crate::reconciler::package::load;
 use crate::reconciler::package::values::follow_helm_values;
 use crate::reconciler::templates::default_release_name;
 use crate::reconciler::{health, records};
+
+/// Changes by attachments that a release record keeps.
+const RECORDED_CHANGES_MAX: usize = 200;
 
 /// A plan and what it starts from.
 #[derive(Debug)]
@@ -53,6 +57,10 @@ pub struct Planned {
     pub(crate) released: Option<Released>,
     /// Whether a process ended before it superseded the previous revision.
     pub(crate) several_deployed: bool,
+    /// What patches and `afterRender` hooks did to the objects.
+    pub changes: Vec<Change>,
+    /// The objects and the contents of `crds/` as they were rendered, if the instance keeps them.
+    pub rendered: Option<[Vec<release::Rendered>; 2]>,
 }
 
 impl Planned {
@@ -122,6 +130,7 @@ pub(crate) async fn planned(
 ) -> Result<Planned, Failure> {
     load::follow_approval(&release.packages).await?;
     let package = release.packages.current()?;
+    package.attachments.require_current(intent)?;
     let cluster = &release.env.cluster;
     let mut history = records::read(&release.env, intent, take_over).await?;
     let record = history.last();
@@ -138,6 +147,11 @@ pub(crate) async fn planned(
     follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
     let adoption = adoption::pending(intent, &history);
     let state = generated::load(&release.env, intent, &history, suspended, &mut identity).await?;
+    let has_render_hook =
+        after_render::steps(&package, intent).iter().any(|it| matches!(it, after_render::Step::Hook(..)));
+    if has_render_hook && identity.after_render_seed.is_none() {
+        identity.after_render_seed = Some(release.env.instance.seed()?.to_string());
+    }
     let renderer =
         ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
     let options = renderer.plan_options();
@@ -155,12 +169,19 @@ pub(crate) async fn planned(
     }
     let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
     (identity.generated_values, identity.render) = (Some(serde_json::json!(made.generated)), made.context);
+    let rendered =
+        release.env.instance.keeps_rendered_objects.then(|| [made.objects.clone(), made.definitions.clone()]);
+    identity.attachments = AppliedAttachments {
+        all: package.attachments.resolved.to_vec(),
+        have_delete_hooks: package.attachments.have_delete_hooks(),
+        changes: made.changes.iter().take(RECORDED_CHANGES_MAX).cloned().collect(),
+    };
     apply_pins(&identity.pinned_annotations, &mut made.objects);
     identity.has_helm_marks |= package.package.uses_helm_values() && (!is_stored || adoption.is_some());
     if identity.has_helm_marks {
         release::helm_marks::add(id, &mut made.objects);
     }
-    identity.package_hooks = Some(package.hooks.iter().map(|it| it.name().to_owned()).collect());
+    identity.package_hooks = Some(package.all_hooks().map(|(_, it)| it.name().to_owned()).collect());
     identity.hook_object_names = package.object_names;
     identity.chart_values = release.packages.chart_values(&package.package);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
@@ -230,6 +251,8 @@ pub(crate) async fn planned(
         identity,
         next_renewal,
         resumes,
+        changes: made.changes,
+        rendered,
     })
 }
 
@@ -268,6 +291,10 @@ pub(crate) async fn render(
         if let Some(identity) = identity.as_mut().filter(|_| !unchanged || !recorded.is_empty()) {
             identity.chart_values = recorded;
         }
+        if let Some(identity) = identity.as_mut().filter(|_| !unchanged) {
+            // They made the objects of the record, and the gate checks them when those are restored.
+            identity.attachments = last.identity().map(|it| it.attachments).unwrap_or_default();
+        }
         keep_state(release, last, identity.as_ref()).await;
     }
     let published = release.packages.computed().filter(|_| unchanged).map(|computed| {
@@ -277,6 +304,9 @@ pub(crate) async fn render(
         data.applied = Some(computed);
         (settings, endpoints(planned.plan.objects().map(|it| &it.object)))
     });
+    if unchanged {
+        release.publish_outputs(release.packages.patches().outputs());
+    }
     let mut data = release.cache();
     data.published = published.or(data.published.take());
     data.lasting = planned.last.as_ref().map(|last| lasting(last.inventory()));

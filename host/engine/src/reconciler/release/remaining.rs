@@ -20,7 +20,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 pub(super) fn is_deferred(release: &Release) -> bool {
     let Ok(package) = release.packages.current() else { return false };
     release.env.id.is_module()
-        && package.hooks.iter().any(|it| it.declaration.order_at(Stage::AfterDeleteHelm).is_some())
+        && package.all_hooks().any(|(_, it)| it.declaration.order_at(Stage::AfterDeleteHelm).is_some())
 }
 
 /// Waits until none of the deleted objects is terminating.

@@ -8,6 +8,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
 use barbless_domain::input::{Intent, Retention};
+use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use barbless_domain::{gate as rules, limits};
 use tokio_util::sync::CancellationToken;
@@ -61,6 +62,7 @@ pub(crate) fn without_authority(plan: Plan) -> Proposal {
         requested: Vec::new(),
         grant: Grant::none(),
         is_loaded: false,
+        attachments: Arc::default(),
     };
     Proposal { plan: Arc::new(plan), origin, findings: PlanFindings::default() }
 }
@@ -116,6 +118,7 @@ pub(crate) async fn uninstall(
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
     release.cache().lasting = None;
+    release.packages.data().transition = Transition::default();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let remover = cluster.with_verified_hooks(verified);
     let result =
@@ -145,10 +148,14 @@ async fn with_hooks(release: &Release, record: &Record, plan: Plan) -> Result<Pr
                 grant: release.env.instance.grant_for(&requested),
                 requested,
                 is_loaded: false,
+                attachments: Arc::default(),
             }
         },
         LoadedPackage::origin,
     );
+    // The hooks are those of the record, as its attachments left them.
+    let attachments = record.identity().map(|it| it.attachments.all).unwrap_or_default().into();
+    let origin = PlanOrigin { attachments, ..origin };
     let mut findings = PlanFindings::default();
     // Without the package, the release's exemptions are unknown. The hooks passed the policy when the record was written.
     if loaded.is_some() {

@@ -145,9 +145,10 @@ async fn prepare_rollback<'a>(
         skip_hooks: false,
     };
     let (package, version) = target.package.clone();
+    let attachments = target.identity().map(|it| it.attachments.all).unwrap_or_default().into();
     let proposal = Box::pin(propose(
         &release.gate,
-        PlanOrigin { package, version, requested, grant, is_loaded: false },
+        PlanOrigin { package, version, requested, grant, is_loaded: false, attachments },
         input,
         PlanOptions::of(&intent.options.release),
         Vec::new(),
@@ -210,6 +211,12 @@ async fn apply_rollback(
     if let Some(identity) = &mut identity {
         identity.requested_permissions = Some(proposal.origin.requested.clone());
         identity.chart_values = target.chart_values();
+        identity.attachments = target.identity().map(|it| it.attachments).unwrap_or_default();
     }
-    deploy(release, intent, &admitted, revision, identity, rules, token).await
+    // The record of a rollback has the hooks' values of its own time.
+    let earlier = |it: &&Record| {
+        history.iter().find(|other| Some(other.revision) == it.rollback_of && other.revision < it.revision)
+    };
+    let outputs = std::iter::successors(Some(target), earlier).last().unwrap_or(target).patches.outputs();
+    deploy(release, intent, &admitted, (revision, outputs), identity, rules, token).await
 }

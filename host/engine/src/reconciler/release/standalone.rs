@@ -1,5 +1,7 @@
 //! What a release record has to hold when there is no Application beside it.
 
+use std::sync::Arc;
+
 use barbless_cluster::Record;
 use barbless_domain::event::Released;
 use barbless_domain::hook::Stage;
@@ -12,8 +14,8 @@ use super::Release;
 use crate::reconciler::package::LoadedPackage;
 
 /// Notes who applies the revision, whether an uninstall can do without the package, and which adopted values are gone.
-pub(super) fn mark(release: &Release, intent: &Intent, package: &LoadedPackage, identity: &mut ReleaseIdentity) {
-    let has_hook = |stage| package.hooks.iter().any(|it| it.declaration.order_at(stage).is_some());
+pub(super) fn mark(release: &Release, intent: &Intent, package: &Arc<LoadedPackage>, identity: &mut ReleaseIdentity) {
+    let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
     let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
     identity.is_standalone = release.env.instance.is_standalone;
     identity.uninstall_needs_package = identity.is_standalone
@@ -23,7 +25,7 @@ pub(super) fn mark(release: &Release, intent: &Intent, package: &LoadedPackage, 
     }
 }
 
-/// Makes new values or a new version a revision even if the objects stay the same, because nothing else stores them. A
+/// Makes new values, new attachments or a new version a revision even if the objects stay the same, because nothing else stores them. A
 /// rollback ends with the next command.
 pub(super) fn outdate(
     release: &Release,
@@ -35,6 +37,7 @@ pub(super) fn outdate(
         last.set_aside.is_none()
             && last.package.1 == package.package.manifest.version.to_string()
             && last.settings == *release.packages.documents().settings
+            && last.identity().map(|it| it.attachments.all).unwrap_or_default() == *package.attachments.resolved
     };
     match release.env.instance.is_standalone && !last.is_some_and(is_current) {
         true => Released { digest: String::new(), set_aside: None, ..released },

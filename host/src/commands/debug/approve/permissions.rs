@@ -1,11 +1,12 @@
-//! The permissions that a version requests, and its plan.
+//! The permissions that a version requests, or the attachments of an Application, and the plan.
 
 use barbless_cluster::crd::PendingApproval;
+use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::documents::{PermissionReview, ReviewedPlan, convert};
+use barbless_engine::documents::{PermissionChanges, PermissionReview, ReviewedPlan, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Report, printable};
 use barbless_operator::inspect_api::errors::refusal;
@@ -30,16 +31,29 @@ pub(super) fn request<'a>(
     }
 }
 
+/// The request for attachments, if that is what is pending.
+pub(super) fn attachments<'a>(of: &ApprovalRequest<'a>, pending: &PendingApproval) -> Option<AttachmentRequest<'a>> {
+    let (ApprovalRequest { application, repository, package, .. }, references) = (*of, pending.attachments.clone());
+    (!references.is_empty()).then_some(AttachmentRequest { application, repository, package, references })
+}
+
+pub(super) fn id(request: &ApprovalRequest<'_>, pending: &PendingApproval) -> String {
+    attachments(request, pending).map_or_else(|| request.id(), |it| it.id())
+}
+
 pub(super) async fn review(
     session: &Session,
     request: &ApprovalRequest<'_>,
-    version: &str,
+    pending: &PendingApproval,
 ) -> Result<PermissionReview, Report> {
-    let (application, id) = (request.application, request.id());
+    let (application, id, attachments) = (request.application, id(request, pending), attachments(request, pending));
     let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
-    let changes = request
-        .changes(&approvals)
-        .ok_or_else(|| Report::new(Code::NothingToApprove.as_str(), "the request is already approved"))?;
+    let changes = match &attachments {
+        Some(attachments) => attachments.check(&approvals).is_err().then(PermissionChanges::default),
+        None => request.changes(&approvals).map(|it| convert(&it)),
+    };
+    let changes =
+        changes.ok_or_else(|| Report::new(Code::NothingToApprove.as_str(), "the request is already approved"))?;
     let query = Query { scope: Scope::One(application.clone()), view: View::Approval, options: Options::default() };
     let plan = match session.items::<ReviewedPlan>(&query).await.map(|mut it| it.pop()) {
         Ok(Some(plan)) if plan.id.as_ref() == Some(&id) => plan,
@@ -47,15 +61,17 @@ pub(super) async fn review(
             return Err(Report::new(Code::RequestChanged.as_str(), "the request has just changed")
                 .hint("run the command again"));
         }
+        // Only the operator can say what the digests stand for.
+        Err(report) if attachments.is_some() => return Err(report),
         Err(report) => ReviewedPlan { unavailable: Some(report.message), hint: report.hint, ..ReviewedPlan::default() },
     };
     Ok(PermissionReview {
         namespace: application.namespace().to_owned(),
         name: application.name().to_owned(),
         id,
-        version: version.to_owned(),
-        spec: convert(&request.approval()),
-        changes: convert(&changes),
+        version: pending.version.clone(),
+        spec: convert(&attachments.map_or_else(|| request.approval(), |it| it.approval())),
+        changes,
         plan,
         approval: None,
     })
@@ -76,7 +92,18 @@ pub(super) fn text(review: &PermissionReview) -> String {
         false => "Permissions, compared with those approved:",
     };
     let added = changes.added.iter().map(|it| format!("+ {it}"));
-    section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
+    if plan.attachments.is_empty() {
+        section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
+    } else {
+        // JavaScript ends a line, and with it a comment, at each of these.
+        let ends = ['\n', '\r', '\u{2028}', '\u{2029}'];
+        let attachments = plan.attachments.iter().flat_map(|it| {
+            let text =
+                Vec::from_iter(it.text.replace("\r\n", "\n").trim_end().split(ends).map(|line| format!("  | {line}")));
+            std::iter::once(it.summary.clone()).chain(text)
+        });
+        section("Attachments, which can change every object of the release:", attachments.collect());
+    }
     let operations = plan.operations.iter().flatten().map(|it| format!("hook '{}': {}", it.hook, it.operation));
     let objects = plan.objects.iter().flatten().map(|it| format!("{} {}", it.change, it.object));
     let notes = [(&plan.problem, "incomplete"), (&plan.unavailable, "not available"), (&plan.hint, "help")];

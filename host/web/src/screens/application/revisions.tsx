@@ -37,7 +37,7 @@ function Changes({ subject, revision }: { subject: Subject; revision: Revision }
           changes.length ? (
             <Truncated items={changes}>
               {(shown) =>
-                shown.map(({ object, before, after }, index) => (
+                shown.map(({ object, before, after, edits }, index) => (
                   <Disclosure
                     key={`${index} ${object}`}
                     initiallyOpen={index === 0 || (changes.length <= OPEN_MAX && before != null && after != null)}
@@ -48,6 +48,11 @@ function Changes({ subject, revision }: { subject: Subject; revision: Revision }
                       </>
                     }
                   >
+                    {edits?.map((it) => (
+                      <p key={it} class="none message">
+                        {it}
+                      </p>
+                    ))}
                     <Diff before={before ?? undefined} after={after ?? undefined} />
                   </Disclosure>
                 ))

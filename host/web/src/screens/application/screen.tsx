@@ -58,6 +58,7 @@ function Summary({ status }: { status: Status }) {
         ["Update", status.update?.message || status.update?.reason],
         ["Created", <Relative time={status.created} />],
         ["URLs", status.urls?.length && status.urls.map((it) => <ExternalLink key={it.url} {...it} />)],
+        ...Object.entries(status.outputs ?? {}).map(([name, text]): [string, string] => [`Output ${name}`, text]),
       ]}
     />
   );

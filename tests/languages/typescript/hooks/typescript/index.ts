@@ -87,3 +87,16 @@ hook<{ action: string }>("readiness", { readiness: {} }, ({ settings }) => {
 checkSettings<{ action: string }>(({ action }) => {
   if (action === "rejected") throw new Error("no such action");
 });
+
+hook("label", { afterRender: 10 }, (ctx) => {
+  for (const object of ctx.rendered().filter((it) => it.kind === "Service")) {
+    ctx.patches.createOrUpdate({ ...object, metadata: { ...object.metadata, labels: { team: "shop" } } });
+  }
+});
+
+hook("wait", { schedule: [{ name: "yearly", crontab: "@yearly" }] }, (ctx) => ctx.notYet("the database starts", 7));
+
+hook("announce", { afterHelm: 10 }, (ctx) => {
+  const { action, previousVersion } = ctx.release();
+  if (action === "Upgrade") ctx.setOutput("from", previousVersion);
+});

@@ -100,3 +100,26 @@ fn readiness(ctx: &mut Context) -> Result<()> {
         _ => Ok(()),
     }
 }
+
+#[hook(after_render)]
+fn label(ctx: &mut Context) -> Result<()> {
+    for mut object in ctx.rendered::<Value>()?.into_iter().filter(|it| it["kind"] == "Service") {
+        object["metadata"]["labels"] = json!({"team": "shop"});
+        ctx.patches().create_or_update(&object)?;
+    }
+    Ok(())
+}
+
+#[hook(schedule = "@yearly")]
+fn wait(_: &mut Context) -> Result<()> {
+    Err(Error::not_yet("the database starts", std::time::Duration::from_secs(7)))
+}
+
+#[hook(after_helm)]
+fn announce(ctx: &mut Context) -> Result<()> {
+    let release = ctx.release()?;
+    match release.action {
+        barbless_sdk::ReleaseAction::Upgrade => ctx.set_output("from", release.previous_version.as_deref()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,336 @@
+//! Internal. Patches, inline hooks and extensions: what an installer attaches to a package. See
+//! `docs/guides/add-hooks-to-a-chart.md`.
+//!
+//! An attachment's hooks and queues are named `ATTACHMENT:NAME`. No component can declare a name with a colon.
+
+use std::collections::BTreeSet;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use self::patch::Patch;
+use crate::event::Failure;
+use crate::grant::Permission;
+use crate::grant::difference::describe;
+use crate::hook::{Binding, HookDeclaration};
+use crate::identity::{ApplicationId, dns_label};
+use crate::reason::Code;
+
+pub mod draft;
+pub mod hidden;
+pub mod patch;
+pub mod policy;
+mod selector;
+mod strategic_merge;
+#[cfg(test)]
+mod tests;
+
+/// The fields of an Application's spec that hold attachments, in the order in which they apply.
+pub const FIELDS: [&str; 3] = ["patches", "hooks", "extensions"];
+/// Entries of `spec.patches`.
+pub const PATCHES_MAX: usize = 100;
+/// Entries of `spec.hooks`, and of `spec.extensions`.
+pub const HOOKS_MAX: usize = 16;
+/// Bytes of all attachments of an application, with the scripts of `scriptFrom`. Each release record holds them.
+pub const BYTES_MAX: usize = 256 * 1024;
+
+const SEPARATOR: char = ':';
+/// The start of the name of an extension that the operator's configuration attaches. Other names have no dot.
+const REQUIRED_PREFIX: &str = "required.";
+
+/// The attachments in a spec, as they were written.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AttachmentSpec {
+    /// Those of [`FIELDS`] that are not empty.
+    pub fields: Map<String, Value>,
+    /// Changes when a script of `scriptFrom` does.
+    pub scripts_digest: String,
+}
+
+/// An entry of `spec.hooks`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
+pub struct InlineHook {
+    /// Unique among the hooks and extensions of the application.
+    pub name: String,
+    /// JavaScript or TypeScript. With `script_from`, it is set when the ConfigMap has been read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    /// Where the script is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_from: Option<ScriptSource>,
+    /// What it requests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub permissions: Vec<Permission>,
+}
+
+/// A key of a ConfigMap in the application's namespace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object with name and key")]
+pub struct ScriptSource {
+    /// The ConfigMap.
+    pub name: String,
+    /// The key in its `data`.
+    pub key: String,
+}
+
+/// An entry of `spec.extensions`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
+pub struct Extension {
+    /// Default: the name of the package.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// A package with only hooks.
+    pub package_name: String,
+    /// Its version.
+    pub package_version: String,
+    /// Absent for an extension that ships with Barbless.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_repository_name: Option<String>,
+    /// Its settings.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub settings: Map<String, Value>,
+    /// What it requests, in place of the permissions in its manifest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub permissions: Option<Vec<Permission>>,
+}
+
+/// What an attachment is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Content {
+    /// An entry of `spec.patches`.
+    Patch(Patch),
+    /// An entry of `spec.hooks`.
+    Hook(InlineHook),
+    /// An entry of `spec.extensions`, or of the configuration's `extensions`.
+    Extension(Extension),
+}
+
+/// One attachment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attachment {
+    /// `patches[INDEX]` for a patch.
+    pub name: String,
+    /// What it is.
+    pub content: Content,
+}
+
+/// An attachment whose script or package has been read. A release record stores it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resolved {
+    /// With its script.
+    pub attachment: Attachment,
+    /// What it requests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub permissions: Vec<Permission>,
+    /// Covers its code, its settings and its permissions.
+    pub digest: String,
+}
+
+impl AttachmentSpec {
+    /// Takes the attachments of an Application's spec.
+    #[must_use]
+    pub fn of(spec: &Value) -> Self {
+        let is_set = |value: &&Value| !value.is_null() && value.as_array().is_none_or(|it| !it.is_empty());
+        let fields = FIELDS.iter().filter_map(|key| Some(((*key).to_owned(), spec.get(key).filter(is_set)?.clone())));
+        Self { fields: fields.collect(), scripts_digest: String::new() }
+    }
+
+    /// The spec that gave these attachments.
+    #[must_use]
+    pub fn of_resolved(all: &[Resolved]) -> Self {
+        let mut lists = [Vec::new(), Vec::new(), Vec::new()];
+        for attachment in all.iter().map(|it| &it.attachment).filter(|it| !it.is_required()) {
+            match &attachment.content {
+                Content::Patch(patch) => lists[0].push(json!(patch)),
+                Content::Hook(hook) => {
+                    let script = hook.script.clone().filter(|_| hook.script_from.is_none());
+                    lists[1].push(json!(InlineHook { script, ..hook.clone() }));
+                }
+                Content::Extension(extension) => lists[2].push(json!(extension)),
+            }
+        }
+        Self::of(&FIELDS.into_iter().zip(lists).collect())
+    }
+
+    /// Makes these the attachments of an Application's spec.
+    pub fn write(&self, spec: &mut Map<String, Value>) {
+        spec.retain(|key, _| !FIELDS.contains(&key.as_str()));
+        spec.extend(self.fields.clone());
+    }
+
+    /// The ConfigMaps of `scriptFrom`, as far as they can be read.
+    #[must_use]
+    pub fn script_sources(&self) -> Vec<ScriptSource> {
+        let hooks = self.fields.get("hooks").and_then(Value::as_array).into_iter().flatten().take(HOOKS_MAX);
+        hooks.filter_map(|hook| ScriptSource::deserialize(&hook["scriptFrom"]).ok()).collect()
+    }
+
+    /// The attachments, in the order in which they apply.
+    ///
+    /// # Errors
+    /// The first invalid entry.
+    pub fn parse(&self) -> Result<Vec<Attachment>, Failure> {
+        check_size(&self.fields)?;
+        let (mut all, mut names) = (Vec::new(), BTreeSet::new());
+        for (place, patch) in self.entries::<Patch>("patches", PATCHES_MAX)? {
+            patch.parse().map_err(|why| invalid(&place, why))?;
+            all.push(Attachment { name: place, content: Content::Patch(patch) });
+        }
+        let mut add = |place: &str, name: String, content| {
+            dns_label("name", &name).map_err(|why| invalid(place, why))?;
+            if !names.insert(name.clone()) {
+                let failure = invalid(place, format!("another attachment has the name '{name}'"));
+                return Err(failure.hint("give one of them another `name`"));
+            }
+            all.push(Attachment { name, content });
+            Ok(())
+        };
+        for (place, hook) in self.entries::<InlineHook>("hooks", HOOKS_MAX)? {
+            if hook.script.is_some() == hook.script_from.is_some() {
+                return Err(invalid(&place, "it needs either `script` or `scriptFrom`"));
+            }
+            add(&place, hook.name.clone(), Content::Hook(hook))?;
+        }
+        for (place, extension) in self.entries::<Extension>("extensions", HOOKS_MAX)? {
+            add(&place, extension.name().to_owned(), Content::Extension(extension))?;
+        }
+        Ok(all)
+    }
+
+    fn entries<T: DeserializeOwned>(&self, field: &str, max: usize) -> Result<Vec<(String, T)>, Failure> {
+        let Some(value) = self.fields.get(field) else { return Ok(Vec::new()) };
+        let items = value.as_array().filter(|it| it.len() <= max);
+        let items = items.ok_or_else(|| invalid(field, format!("it must be a list of at most {max} entries")))?;
+        let entries = items.iter().enumerate().map(|(index, item)| {
+            let place = format!("{field}[{index}]");
+            T::deserialize(item).map_err(|why| invalid(&place, why)).map(|entry| (place, entry))
+        });
+        entries.collect()
+    }
+}
+
+fn invalid(place: &str, why: impl std::fmt::Display) -> Failure {
+    Code::BadAttachment.failure(format!("{place}: {why}")).hint("see docs/reference/attachments.md")
+}
+
+/// Fails if attachments are too large for a release record.
+///
+/// # Errors
+/// `BadAttachment`.
+pub fn check_size(attachments: &impl Serialize) -> Result<(), Failure> {
+    match crate::run::Sum::of(attachments).bytes {
+        ..=BYTES_MAX => Ok(()),
+        bytes => Err(Code::BadAttachment
+            .failure(format!("the attachments have {bytes} bytes; the limit is {BYTES_MAX}"))
+            .hint("publish large scripts as an extension")),
+    }
+}
+
+impl Extension {
+    /// Its name as an attachment.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or(&self.package_name)
+    }
+
+    /// Its version without a leading `v`.
+    #[must_use]
+    pub fn version(&self) -> &str {
+        self.package_version.strip_prefix('v').unwrap_or(&self.package_version)
+    }
+
+    /// The attachment that the operator's configuration makes of it.
+    #[must_use]
+    pub fn required(&self) -> Attachment {
+        Attachment { name: format!("{REQUIRED_PREFIX}{}", self.name()), content: Content::Extension(self.clone()) }
+    }
+}
+
+impl Attachment {
+    /// Whether the operator's configuration attaches it.
+    #[must_use]
+    pub fn is_required(&self) -> bool {
+        self.name.starts_with(REQUIRED_PREFIX)
+    }
+
+    /// Names it in a failure.
+    #[must_use]
+    pub fn locate(&self, failure: Failure) -> Failure {
+        Failure { message: format!("attachment '{}': {}", self.name, failure.message), ..failure }
+    }
+}
+
+impl Resolved {
+    /// `package_digest` is that of an extension from a repository. One that ships with Barbless is known by its version,
+    /// so that an upgrade of the operator withdraws no approval.
+    #[must_use]
+    pub fn new(attachment: Attachment, permissions: Vec<Permission>, package_digest: Option<&str>) -> Self {
+        let digest = crate::values::digest(&json!([attachment.content, permissions, package_digest]));
+        Self { attachment, permissions, digest }
+    }
+
+    /// Its entry in an approval.
+    #[must_use]
+    pub fn reference(&self) -> String {
+        format!("{}@{}", self.attachment.name, self.digest)
+    }
+
+    /// What it is and what it may do, in one line.
+    #[must_use]
+    pub fn summary(&self, application: &ApplicationId) -> String {
+        let what = match &self.attachment.content {
+            Content::Patch(_) => return self.attachment.name.clone(),
+            Content::Hook(_) => "inline hook".to_owned(),
+            Content::Extension(it) => {
+                let origin = it.package_repository_name.as_ref().map(|name| format!(" of repository {name}"));
+                format!("extension {} {}{}", it.package_name, it.version(), origin.unwrap_or_default())
+            }
+        };
+        let permissions = Vec::from_iter(self.permissions.iter().map(|it| describe(application, it)));
+        let may = if permissions.is_empty() { "no permissions".to_owned() } else { permissions.join("; ") };
+        format!("{} ({what}): {may}", self.attachment.name)
+    }
+
+    /// The text that an approval covers, besides the [summary](Self::summary).
+    #[must_use]
+    pub fn text(&self) -> String {
+        match &self.attachment.content {
+            Content::Patch(it) => format!("target: {}\n{}", json!(it.target), it.patch),
+            Content::Hook(it) => it.script.clone().unwrap_or_default(),
+            Content::Extension(it) => format!("settings: {}", json!(it.settings)),
+        }
+    }
+}
+
+/// The name of an attachment's hook or queue.
+#[must_use]
+pub fn qualified(attachment: &str, name: &str) -> String {
+    format!("{attachment}{SEPARATOR}{name}")
+}
+
+/// The attachment that a hook belongs to, if any.
+#[must_use]
+pub fn owner(hook: &str) -> Option<&str> {
+    hook.split_once(SEPARATOR).map(|(attachment, _)| attachment)
+}
+
+/// The name by which its component knows a hook.
+#[must_use]
+pub fn declared_name(hook: &str) -> &str {
+    hook.split_once(SEPARATOR).map_or(hook, |(_, name)| name)
+}
+
+/// Moves a hook and its queues to an attachment, so that it collides with nothing and blocks no other hook.
+pub fn qualify(attachment: &str, hook: &mut HookDeclaration) {
+    let queues = hook.bindings.iter_mut().filter_map(|binding| match binding {
+        Binding::Queued(queued) => Some(&mut queued.queue),
+        _ => None,
+    });
+    for name in queues.chain([&mut hook.name, &mut hook.queue]) {
+        *name = qualified(attachment, name);
+    }
+}

@@ -1,0 +1,296 @@
+//! The rendered objects while one patch or one `afterRender` hook edits them.
+
+use std::collections::BTreeMap;
+
+use json_patch::{AddOperation, PatchOperation};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::selector::Identity;
+use super::strategic_merge;
+use crate::event::Failure;
+use crate::operation::{Action, Operation, OperationResult};
+use crate::package::document::join;
+use crate::reason::Code;
+use crate::release::Rendered;
+
+/// Bytes of one object: the limit of the API server for a request.
+const OBJECT_BYTES: usize = 3 * 1024 * 1024;
+/// Bytes of all edited objects of one patch or run. An object counts once for each edit.
+const WORK_BYTES: usize = 128 * 1024 * 1024;
+/// Nesting of an object. Parsers and serializers recurse.
+const DEPTH_MAX: usize = 100;
+/// Fields that a [`Change`] names.
+const FIELDS_MAX: usize = 10;
+
+/// The new state of each touched object, by its position. `None` removes it. Positions past the end add objects.
+pub type Edits = BTreeMap<usize, Option<Value>>;
+
+/// Collects edits, and copies only the objects that they touch.
+#[derive(Debug)]
+pub struct Draft<'a> {
+    namespace: &'a str,
+    base: Vec<&'a Value>,
+    edits: Edits,
+    count: usize,
+    work_bytes: usize,
+}
+
+/// What a patch or a hook did to one object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// The patch or the hook.
+    pub by: String,
+    /// The kind of the object.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// What happened.
+    pub effect: Effect,
+}
+
+/// See [`Change`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Effect {
+    /// The templates do not have the object.
+    Added,
+    /// It is not applied.
+    Removed,
+    /// The first fields that differ.
+    Changed(Vec<String>),
+}
+
+/// The changes of one object, as text.
+pub fn edits_of(changes: &[Change], kind: &str, name: &str) -> impl Iterator<Item = String> {
+    changes.iter().filter(move |it| it.kind == kind && it.name == name).map(ToString::to_string)
+}
+
+impl std::fmt::Display for Change {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.effect {
+            Effect::Added => write!(f, "added by {}", self.by),
+            Effect::Removed => write!(f, "removed by {}", self.by),
+            Effect::Changed(fields) => write!(f, "{} changes {}", self.by, fields.join(", ")),
+        }
+    }
+}
+
+impl<'a> Draft<'a> {
+    /// `namespace` is that of objects and operations that name none.
+    pub fn new(namespace: &'a str, objects: impl IntoIterator<Item = &'a Value>) -> Self {
+        let base = Vec::from_iter(objects);
+        Self { namespace, count: base.len(), base, edits: Edits::new(), work_bytes: 0 }
+    }
+
+    /// What has been done.
+    #[must_use]
+    pub fn into_edits(self) -> Edits {
+        self.edits
+    }
+
+    pub(super) fn namespace(&self) -> &'a str {
+        self.namespace
+    }
+
+    fn get(&self, index: usize) -> Option<&Value> {
+        self.edits.get(&index).map_or_else(|| self.base.get(index).copied(), Option::as_ref)
+    }
+
+    pub(super) fn select(&self, matches: impl Fn(&Value) -> bool) -> Vec<usize> {
+        (0..self.count).filter(|index| self.get(*index).is_some_and(&matches)).collect()
+    }
+
+    pub(super) fn describe(&self, index: usize) -> String {
+        let Identity { kind, name, .. } = Identity::of(self.get(index).unwrap_or(&Value::Null), "");
+        format!("{kind} {name}")
+    }
+
+    /// The positions of an operation's object. A chart can render one object several times, as Helm hooks.
+    fn positions(&self, operation: &Operation) -> Vec<usize> {
+        let target = &operation.target;
+        let namespace = if target.namespace.is_empty() { self.namespace } else { &target.namespace };
+        let wanted =
+            Identity { group: &target.gvk.group, version: "", kind: &target.gvk.kind, name: &target.name, namespace };
+        self.select(|it| it["metadata"]["name"] == wanted.name && Identity::of(it, self.namespace).is(&wanted))
+    }
+
+    /// The object of an operation, as it is now.
+    #[must_use]
+    pub fn find(&self, operation: &Operation) -> Option<&Value> {
+        self.get(*self.positions(operation).first()?)
+    }
+
+    /// Replaces an object by the result of `change`.
+    pub(super) fn edit(
+        &mut self,
+        index: usize,
+        change: impl FnOnce(Value) -> Result<Option<Value>, String>,
+    ) -> Result<(), Failure> {
+        let new = change(self.get(index).cloned().unwrap_or_default()).and_then(|new| {
+            new.iter().try_for_each(|it| self.charge(it))?;
+            Ok(new)
+        });
+        let new = new.map_err(|why| self.failure(index, &why))?;
+        self.edits.insert(index, new);
+        Ok(())
+    }
+
+    fn failure(&self, index: usize, why: &str) -> Failure {
+        Code::EditFailed.failure(format!("{}: {why}", self.describe(index)))
+    }
+
+    fn charge(&mut self, object: &Value) -> Result<(), String> {
+        let bytes = weight(object, DEPTH_MAX).filter(|it| *it <= OBJECT_BYTES);
+        self.work_bytes += bytes.ok_or("the object would be too large or nested too deeply")?;
+        if self.work_bytes > WORK_BYTES {
+            return Err(format!("the edits add up to more than {} MiB; make fewer of them", WORK_BYTES >> 20));
+        }
+        Ok(())
+    }
+
+    /// Applies a JSON patch. As in Kubernetes and Kustomize, `replace` adds a key that its map lacks.
+    pub(super) fn json_patch(&mut self, index: usize, operations: &Value) -> Result<(), Failure> {
+        let mut object = self.get(index).cloned().unwrap_or_default();
+        let operations = Vec::<PatchOperation>::deserialize(operations);
+        for (number, operation) in (1..).zip(operations.map_err(|_| self.failure(index, "it is not a JSON patch"))?) {
+            let path = operation.path().to_string();
+            let has_parent = path.rsplit_once('/').and_then(|(it, _)| object.pointer(it)).is_some_and(Value::is_object);
+            let operation = match operation {
+                PatchOperation::Replace(it) if has_parent => {
+                    PatchOperation::Add(AddOperation { path: it.path, value: it.value })
+                }
+                other => other,
+            };
+            let why = match operation {
+                PatchOperation::Test(_) => "the test fails",
+                PatchOperation::Add(_) => "its parent does not exist; add that first, or use a strategic merge patch",
+                _ => "the path does not exist",
+            };
+            // Only these can double an object or its depth.
+            let can_multiply = matches!(operation, PatchOperation::Copy(_) | PatchOperation::Move(_));
+            if path.matches('/').count() > DEPTH_MAX || json_patch::patch(&mut object, &[operation]).is_err() {
+                return Err(self.failure(index, &format!("operation {number} at {path}: {why}")));
+            }
+            if can_multiply {
+                self.charge(&object).map_err(|why| self.failure(index, &why))?;
+            }
+        }
+        self.edit(index, |_| Ok(Some(object)))
+    }
+
+    /// Applies an operation of an `afterRender` hook. `apply` is a strategic merge. The caller evaluates jq programs.
+    ///
+    /// # Errors
+    /// If the operation does not fit the objects.
+    pub fn apply(&mut self, operation: &Operation) -> Result<OperationResult, Failure> {
+        let fail = |why: &str| Err(Code::EditFailed.failure(format!("{operation}: {why}")));
+        if operation.subresource.is_some() {
+            return fail("a rendered object has no subresources");
+        }
+        let found = self.positions(operation);
+        match &operation.action {
+            Action::Create { .. } if !found.is_empty() => return fail("the object is already rendered"),
+            Action::CreateIfNotExists { .. } if !found.is_empty() => return Ok(OperationResult::Unchanged),
+            Action::Create { object }
+            | Action::CreateIfNotExists { object }
+            | Action::CreateOrUpdate { object }
+            | Action::Apply { object }
+                if found.is_empty() =>
+            {
+                if let Err(why) = self.charge(object) {
+                    return fail(&why);
+                }
+                self.edits.insert(self.count, Some(object.clone()));
+                self.count += 1;
+            }
+            _ if found.is_empty() && operation.tolerates_missing_object() => return Ok(OperationResult::Unchanged),
+            _ if found.is_empty() => return fail("no such object is rendered"),
+            _ => {}
+        }
+        for index in found {
+            match &operation.action {
+                Action::Create { object }
+                | Action::CreateIfNotExists { object }
+                | Action::CreateOrUpdate { object } => {
+                    self.edit(index, |_| Ok(Some(object.clone())))?;
+                }
+                Action::Apply { object } => self.edit(index, |old| strategic_merge::apply(old, object))?,
+                Action::MergePatch { patch } => self.edit(index, |mut object| {
+                    json_patch::merge(&mut object, patch);
+                    Ok(Some(object))
+                })?,
+                Action::JsonPatch { patch } => self.json_patch(index, patch)?,
+                Action::Delete { .. } => self.edit(index, |_| Ok(None))?,
+                Action::JqPatch { .. } => return fail("its program was not evaluated"),
+            }
+        }
+        Ok(OperationResult::Done)
+    }
+}
+
+/// About the bytes of a value as JSON. `None` if it is nested deeper than `depth`.
+fn weight(value: &Value, depth: usize) -> Option<usize> {
+    let inner = |it| weight(it, depth.checked_sub(1)?);
+    Some(match value {
+        Value::Object(map) => map.iter().map(|(key, it)| Some(key.len() + 4 + inner(it)?)).sum::<Option<usize>>()? + 2,
+        Value::Array(items) => items.iter().map(inner).sum::<Option<usize>>()? + 2,
+        Value::String(text) => text.len() + 3,
+        _ => 4,
+    })
+}
+
+/// Drops the edits that leave their object as it is.
+pub fn drop_unchanged(edits: &mut Edits, objects: &[Rendered]) {
+    edits.retain(|index, new| objects.get(*index).map(|it| &it.object) != new.as_ref());
+}
+
+/// Writes edits into the objects, and says what they changed.
+pub fn commit(objects: &mut Vec<Rendered>, mut edits: Edits, by: &str) -> Vec<Change> {
+    drop_unchanged(&mut edits, objects);
+    let change = |object: &Value, effect| {
+        let Identity { kind, name, .. } = Identity::of(object, "");
+        Change { by: by.to_owned(), kind: kind.to_owned(), name: name.to_owned(), effect }
+    };
+    let (added, mut changes, mut index) = (edits.split_off(&objects.len()), Vec::new(), 0);
+    objects.retain_mut(|rendered| {
+        index += 1;
+        match edits.remove(&(index - 1)) {
+            None => true,
+            Some(None) => {
+                changes.push(change(&rendered.object, Effect::Removed));
+                false
+            }
+            Some(Some(new)) => {
+                let mut fields = Vec::new();
+                differing_fields(&rendered.object, &new, "", &mut fields);
+                changes.push(change(&new, Effect::Changed(fields)));
+                rendered.object = new;
+                true
+            }
+        }
+    });
+    for object in added.into_values().flatten() {
+        changes.push(change(&object, Effect::Added));
+        objects.push(Rendered { object, source: by.to_owned() });
+    }
+    changes
+}
+
+fn differing_fields(old: &Value, new: &Value, pointer: &str, fields: &mut Vec<String>) {
+    match (old, new) {
+        _ if old == new || fields.len() > FIELDS_MAX => {}
+        (Value::Object(before), Value::Object(after)) => {
+            for key in after.keys().chain(before.keys().filter(|key| !after.contains_key(*key))) {
+                differing_fields(&old[key], &new[key], &join(pointer, key), fields);
+            }
+        }
+        (Value::Array(before), Value::Array(after)) if before.len() == after.len() => {
+            for (index, (old, new)) in before.iter().zip(after).enumerate() {
+                differing_fields(old, new, &format!("{pointer}/{index}"), fields);
+            }
+        }
+        _ if fields.len() == FIELDS_MAX => fields.push("…".to_owned()),
+        _ => fields.push(crate::package::dotted(pointer)),
+    }
+}

@@ -1,0 +1,123 @@
+//! An entry of `spec.patches`: a strategic merge patch or a JSON patch with a target, as in Kustomize and Flux.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::draft::Draft;
+pub use super::selector::Target;
+use super::selector::{Identity, Selector};
+use super::strategic_merge;
+use crate::event::Failure;
+use crate::package::document::Document;
+use crate::reason::Code;
+
+/// Objects that the hint of a patch without a match names.
+const CANDIDATES_SHOWN: usize = 10;
+
+/// As it is written.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object")]
+pub struct Patch {
+    /// YAML or JSON.
+    pub patch: String,
+    /// Without it, a strategic merge patch names its object itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<Target>,
+    /// Whether it may match no object.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub optional: bool,
+}
+
+pub(super) enum Parsed {
+    Json(Selector, Value),
+    Merge(Selector, Value),
+    /// Each document names its object.
+    Named(Vec<Value>),
+}
+
+impl Patch {
+    pub(super) fn parse(&self) -> Result<Parsed, String> {
+        // The parser's message can quote the text, which may be secret.
+        let mut documents = Document::parse_all("", &self.patch).map_err(|problems| {
+            let line = problems.first().and_then(|it| it.line).map(|line| format!(" in line {line}"));
+            format!("`patch` is not valid YAML{}", line.unwrap_or_default())
+        })?;
+        documents.retain(|it| !it.is_null());
+        let selector = self.target.as_ref().map(Selector::new).transpose()?;
+        let is_named =
+            |it: &Value| [&it["apiVersion"], &it["kind"], &it["metadata"]["name"]].iter().all(|it| it.is_string());
+        match (selector, documents.as_slice()) {
+            (_, []) => Err("`patch` is empty".to_owned()),
+            (Some(selector), [list @ Value::Array(operations)]) => {
+                match operations.iter().position(|it| json_patch::PatchOperation::deserialize(it).is_err()) {
+                    Some(index) => Err(format!(
+                        "operation {} needs `op`, a `path` such as /spec/replicas, and `value` or `from`",
+                        index + 1
+                    )),
+                    None => Ok(Parsed::Json(selector, list.clone())),
+                }
+            }
+            (Some(selector), [object @ Value::Object(_)]) => Ok(Parsed::Merge(selector, object.clone())),
+            (Some(_), _) => Err("with a `target`, `patch` must be one object or one list of operations".to_owned()),
+            (None, all) if all.iter().all(is_named) => Ok(Parsed::Named(documents)),
+            (None, [Value::Array(_)]) => Err("a JSON patch needs a `target`".to_owned()),
+            (None, _) => Err("without a `target`, `patch` needs apiVersion, kind and metadata.name".to_owned()),
+        }
+    }
+
+    /// Edits the objects that it selects.
+    ///
+    /// # Errors
+    /// If it selects none and is not optional, or does not fit one of them.
+    pub fn apply(&self, draft: &mut Draft<'_>) -> Result<(), Failure> {
+        let namespace = draft.namespace();
+        match self.parse().map_err(|why| Code::BadAttachment.failure(why))? {
+            Parsed::Json(selector, operations) => {
+                let found = self.require(draft, draft.select(|it| selector.matches(it, namespace)), None)?;
+                found.into_iter().try_for_each(|index| draft.json_patch(index, &operations))
+            }
+            Parsed::Merge(selector, patch) => {
+                let found = self.require(draft, draft.select(|it| selector.matches(it, namespace)), None)?;
+                found.into_iter().try_for_each(|index| merge(draft, index, &patch))
+            }
+            Parsed::Named(patches) => patches.iter().try_for_each(|patch| {
+                let wanted = Identity::of(patch, namespace);
+                let found = draft.select(|it| Identity::of(it, namespace).is(&wanted));
+                self.require(draft, found, Some(patch))?.into_iter().try_for_each(|index| merge(draft, index, patch))
+            }),
+        }
+    }
+
+    fn require(&self, draft: &Draft<'_>, found: Vec<usize>, named: Option<&Value>) -> Result<Vec<usize>, Failure> {
+        if self.optional || !found.is_empty() {
+            return Ok(found);
+        }
+        let target =
+            named.map_or_else(|| json!(self.target), |it| json!({"kind": it["kind"], "name": it["metadata"]["name"]}));
+        let mut candidates = draft.select(|it| it["kind"] == target["kind"]);
+        if candidates.is_empty() {
+            candidates = draft.select(|_| true);
+        }
+        let more = if candidates.len() > CANDIDATES_SHOWN { ", …" } else { "" };
+        let names = Vec::from_iter(candidates.into_iter().take(CANDIDATES_SHOWN).map(|index| draft.describe(index)));
+        Err(Code::PatchMatchesNothing
+            .failure(format!("no rendered object matches {target}"))
+            .hint(format!("correct the patch, or set `optional: true`; rendered: {}{more}", names.join(", "))))
+    }
+}
+
+/// The object keeps its kind, name and namespace, whatever the patch has there.
+fn merge(draft: &mut Draft<'_>, index: usize, patch: &Value) -> Result<(), Failure> {
+    draft.edit(index, |object| {
+        let mut patch = patch.clone();
+        for (parent, field) in [("", "apiVersion"), ("", "kind"), ("/metadata", "name"), ("/metadata", "namespace")] {
+            if let Some(map) = patch.pointer_mut(parent).and_then(Value::as_object_mut) {
+                match object.pointer(parent).and_then(|it| it.get(field)) {
+                    Some(own) => map.insert(field.to_owned(), own.clone()),
+                    None => map.remove(field),
+                };
+            }
+        }
+        strategic_merge::apply(object, &patch)
+    })
+}

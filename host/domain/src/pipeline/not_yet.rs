@@ -1,0 +1,52 @@
+//! A lifecycle hook of an application that answers "not yet". It runs again after its delay, and fails only at the deadline.
+
+use super::App;
+use crate::event::Failure;
+use crate::limits::APPLY_DEADLINE;
+use crate::queue::Time;
+use crate::reason::Code;
+
+/// The hook that the lifecycle waits for.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct WaitingHook {
+    hook: String,
+    since: Time,
+    message: String,
+}
+
+impl App {
+    /// Delays the head of the lifecycle queue. False if the failure is a real one, or has become one.
+    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time) -> bool {
+        let is_waiting = failure.reason == Code::HookNotYet && !self.id.is_module();
+        let Some(hook) = self.next_lifecycle_hook().filter(|_| is_waiting) else { return false };
+        let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
+        let timeout = self.options.release.timeout.unwrap_or(APPLY_DEADLINE);
+        let deadline = since.after(timeout);
+        if now >= deadline {
+            *failure = Code::HookWaitTimedOut
+                .failure(format!("{} (for more than {} s)", failure.message, timeout.as_secs()))
+                .hint("provide what the hook waits for; it keeps running. spec.release.timeout sets the deadline");
+            return false;
+        }
+        let delay = self.intervals.lifecycle.wait(1, failure.retry_after_ms);
+        self.facts.waiting = Some(WaitingHook { hook, since, message: failure.message.clone() });
+        self.facts.hook_is_waiting();
+        if let Some(head) = self.lifecycle.head_mut() {
+            (head.not_before, head.failure) = (now.after(delay).min(deadline), None);
+        }
+        true
+    }
+
+    /// The hook at the head of the lifecycle queue has succeeded.
+    pub(super) fn end_wait_for_hook(&mut self) {
+        if self.waiting_hook().is_some() {
+            self.facts.waiting = None;
+        }
+    }
+
+    /// What the hook at the head of the lifecycle queue waits for.
+    pub(crate) fn waiting_hook(&self) -> Option<&str> {
+        let waiting = self.facts.waiting.as_ref()?;
+        (self.next_lifecycle_hook()? == waiting.hook).then_some(&waiting.message)
+    }
+}

@@ -1,0 +1,8 @@
+type: object
+required: [mirrors]
+properties:
+  mirrors:
+    description: The replacement for each registry, or registry and path. The longest match wins.
+    type: object
+    minProperties: 1
+    additionalProperties: {type: string, minLength: 1}

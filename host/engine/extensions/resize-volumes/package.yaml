@@ -1,0 +1,8 @@
+type: Application
+name: resize-volumes
+version: 1.0.0
+descriptions:
+  en: Grows the volumes of a StatefulSet without deleting a Pod or a PersistentVolumeClaim.
+permissions:
+  - {apiGroups: [apps], kinds: [StatefulSet], verbs: [watch, delete]}
+  - {apiGroups: [""], kinds: [PersistentVolumeClaim], verbs: [watch, patch]}

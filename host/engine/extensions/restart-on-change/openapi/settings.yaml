@@ -1,0 +1,12 @@
+type: object
+required: [objects]
+properties:
+  objects:
+    type: array
+    minItems: 1
+    items:
+      type: object
+      required: [kind, name]
+      properties:
+        kind: {type: string, enum: [Secret, ConfigMap]}
+        name: {type: string}

@@ -1,0 +1,14 @@
+type: object
+required: [objects]
+properties:
+  objects:
+    type: array
+    minItems: 1
+    items:
+      type: object
+      required: [kind, name]
+      properties:
+        apiVersion: {type: string, default: v1}
+        kind: {type: string}
+        name: {type: string}
+        condition: {type: string, description: The type of a condition that must be True. Without it the object has to exist.}
