@@ -1,6 +1,7 @@
 //! Ordinary mistakes neither destroy data nor reveal secrets.
 
 mod approval;
+mod attachments;
 mod canaries;
 mod crds;
 mod discovery;

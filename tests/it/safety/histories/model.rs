@@ -35,7 +35,7 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 10] = [
+const REQUIRED_COVERAGE: [&str; 11] = [
     "PVC deleted with the Application",
     "PVC deleted after approval",
     "value rotated",
@@ -43,6 +43,7 @@ const REQUIRED_COVERAGE: [&str; 10] = [
     "step without authority",
     "plan with changes",
     "wait for a dependency",
+    "revision with patches",
     "installed without an operator",
     "release ejected",
     "release adopted",

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use barbless_cluster::Cluster;
+use barbless_cluster::{Cluster, Record};
 use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::approval::{APPROVE_DELETION, requested_id};
 use barbless_domain::identity::ApplicationId;
@@ -19,13 +19,16 @@ use super::cluster::{APPLICATIONS, RESTORATION_MAX, Snapshot, TestCluster, Write
 use super::package::{self, VOLUMES};
 use super::plan::Prediction;
 use super::standalone;
-use super::steps::{self, Action, Disruption, Pruning};
+use super::steps::{self, Action, Disruption, Patches, Pruning};
 
 const STEPS: usize = 12;
 /// Every third history goes on for this many steps with a dependency that is not ready.
 const STEPS_WITH_DEPENDENCY: usize = 5;
 /// Every other history goes on for this many steps after `eject`.
 const STEPS_AFTER_EJECT: usize = 4;
+/// Every history ends with two changes of its patches, and this many steps after each.
+const STEPS_WITH_PATCHES: usize = 3;
+const PATCHED: &str = "example.com/patched";
 const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
 /// How long the cluster's controllers work on while the operator is stopped or hangs.
@@ -39,10 +42,11 @@ pub(super) struct Log {
 }
 
 pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
-    let grant = match rule {
+    let mut grant = match rule {
         GrantRule::AsApproved => json!({"packages": ["*"], "asApproved": true}),
         _ => json!({"packages": ["*"], "permissions": package::permissions(rule == GrantRule::Wide)}),
     };
+    grant["attachments"] = "Allowed".into();
     let modules = if is_suspended { json!({}) } else { json!({"storage": "1.0.0"}) };
     json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "platform": {"modules": modules}, "grants": [grant]})
 }
@@ -81,6 +85,16 @@ impl<'a> History<'a> {
         if seed % 2 == 1 && Box::pin(history.eject()).await? {
             Box::pin(history.take(steps::create(&mut rng, &history.model), Disruption::None)).await?;
             for _ in 0..STEPS_AFTER_EJECT {
+                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+                Box::pin(history.take(action, disruption)).await?;
+            }
+        }
+        for patches in [Patches::Annotate, if rng.bool() { Patches::RemoveClaims } else { Patches::MatchNothing }] {
+            if !Action::Attach(patches).is_possible(&history.now, &history.model) {
+                break;
+            }
+            Box::pin(history.take(Action::Attach(patches), Disruption::None)).await?;
+            for _ in 0..STEPS_WITH_PATCHES {
                 let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
                 Box::pin(history.take(action, disruption)).await?;
             }
@@ -167,6 +181,7 @@ impl<'a> History<'a> {
         self.log.lines.push(format!("     status: {} {revision:?} {update}", after.describe()));
 
         self.check_dependency(&after).await?;
+        self.check_patches(action, &after).await?;
         let rolled_back = self.has_rolled_back(&after).await;
         self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
         let outcome = Outcome { before: &self.now, after: &after, writes: &writes, rolled_back };
@@ -218,6 +233,25 @@ impl<'a> History<'a> {
             if Some(record.revision) > known && record.rollback_of.is_none() && !is_repeated {
                 return Err(Violation::new("dependencies", format!("revision {} did not wait", record.revision)));
             }
+        }
+        Ok(())
+    }
+
+    /// A newly rendered revision has all patches applied, so there is none while a patch fails or lacks its approval.
+    async fn check_patches(&mut self, action: Action, after: &Snapshot) -> Result<(), Violation> {
+        let Some(patches) = after.application["spec"]["patches"].as_array() else { return Ok(()) };
+        let (id, known) = (ApplicationId::new("default", "app").unwrap(), self.now.revisions().into_keys().next_back());
+        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
+        let is_new = |[before, it]: &&[Record; 2]| {
+            Some(it.revision) > known && it.rollback_of.is_none() && it.digest != before.digest
+        };
+        let may_run = patches.iter().all(|it| it["target"]["kind"] != "Nothing")
+            && (self.model.authority.rule != GrantRule::AsApproved || matches!(action, Action::Grant(_)));
+        for [_, record] in records.array_windows().filter(is_new) {
+            if !may_run || record.objects.iter().any(|it| it.object["metadata"]["annotations"][PATCHED].is_null()) {
+                return Err(Violation::new("attachments", format!("revision {} bypassed a patch", record.revision)));
+            }
+            self.log.coverage.push("revision with patches");
         }
         Ok(())
     }
@@ -321,6 +355,16 @@ impl<'a> History<'a> {
                 self.configure();
             }
             Action::DependsOn(on) => self.change(json!({"dependsOn": on.then(|| json!([{"name": "db"}]))})).await,
+            Action::Attach(patches) => {
+                let patch = |kind: &str, text: Value| json!({"target": {"kind": kind}, "patch": text.to_string(), "optional": kind != "Nothing"});
+                let mut all = vec![patch(".*", json!({"metadata": {"annotations": {PATCHED: unique}}}))];
+                match patches {
+                    Patches::Annotate => {}
+                    Patches::RemoveClaims => all.push(patch("PersistentVolumeClaim", json!({"$patch": "delete"}))),
+                    Patches::MatchNothing => all.push(patch("Nothing", json!({"spec": {}}))),
+                }
+                self.change(json!({"patches": all})).await;
+            }
             Action::Prune(pruning) => self.prune(pruning).await,
             Action::Wait | Action::Restart => {}
         }

@@ -60,7 +60,10 @@ impl Prediction {
         let automatic_rollback = &start.application["status"]["update"]["selected"]["rollback"]["revision"];
         let is_busy =
             start.is_terminating() || start.annotation(ROLLBACK_TO).is_some() || automatic_rollback.is_number();
-        if is_busy || model.is_suspended || !model.authority.admits(Some(version)) {
+        // The model approves no patch.
+        let lacks_approval =
+            model.authority.rule == GrantRule::AsApproved && start.application["spec"]["patches"].is_array();
+        if is_busy || lacks_approval || model.is_suspended || !model.authority.admits(Some(version)) {
             return None;
         }
         // As with `--grants`, which has no approvals.

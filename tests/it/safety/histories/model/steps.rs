@@ -50,10 +50,20 @@ pub(super) enum Action {
     Suspend(bool),
     /// Adds or removes a dependency that does not exist. It is not drawn; see `History::play`.
     DependsOn(bool),
+    /// Replaces the patches. It is not drawn; see `History::play`.
+    Attach(Patches),
     Prune(Pruning),
     /// Waits for the regular check for missing objects.
     Wait,
     Restart,
+}
+
+/// The value of `spec.patches`. Each has a patch that annotates all objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Patches {
+    Annotate,
+    RemoveClaims,
+    MatchNothing,
 }
 
 /// How an Application is removed.
@@ -87,6 +97,7 @@ impl Action {
                 | Setting
                 | Volume(_)
                 | Version(_)
+                | Attach(_)
                 | Retry
                 | Maintenance(_)
                 | Rotate

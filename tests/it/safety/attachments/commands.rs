@@ -1,0 +1,56 @@
+//! `--attach` in the commands that need no operator.
+
+use super::*;
+use crate::charts::standalone::run;
+
+const CONFIG: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {word: {{ .Values.word | default \"none\" }} }}";
+const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+                     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+
+fn write_files(stage: &Stage) {
+    let files = [
+        ("web/Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}".to_owned()),
+        ("web/templates/config.yaml", CONFIG.to_owned()),
+        ("web/templates/claim.yaml", CLAIM.to_owned()),
+        ("word.ts", script(WORD)),
+        ("team.yaml", json!({"patches": [team("a")]}).to_string()),
+        ("none.yaml", "patches: []".to_owned()),
+        ("empty.yaml", String::new()),
+        ("typo.yaml", json!({"patchs": [team("a")]}).to_string()),
+        ("drop.yaml", json!({"patches": [{"target": {"name": "data"}, "patch": "{$patch: delete}"}]}).to_string()),
+    ];
+    std::fs::create_dir_all(stage.path("web/templates")).unwrap();
+    files.iter().for_each(|(path, text)| std::fs::write(stage.path(path), text).unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn render_plan_and_dev_show_what_attachments_do() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    let attach = "--attach word.ts --attach team.yaml";
+    let rendered = run(&stage, &format!("render web {attach}"), 0).await;
+    assert!(rendered.contains("word: attached") && rendered.contains("team: a"), "{rendered}");
+    let plan = run(&stage, &format!("plan web {attach}"), 3).await;
+    assert!(plan.contains("word: attached") && plan.contains("patches[0] changes data.team"), "{plan}");
+    assert!(run(&stage, &format!("dev web --once {attach}"), 0).await.contains("word:word"));
+    assert!(run(&stage, "render web --attach typo.yaml", 2).await.contains("unknown key `patchs`"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_keeps_the_attachments_and_a_patch_deletes_no_data() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    run(&stage, "install web web --attach word.ts --attach team.yaml --no-operator --yes", 0).await;
+    let attached = json!({"word": "attached", "team": "a"});
+    assert_eq!(data(&stage).await, attached);
+    run(&stage, "upgrade web web --set other=1 --no-operator --yes", 0).await;
+    run(&stage, "upgrade web web --attach empty.yaml --no-operator --yes", 2).await;
+    let refused = run(&stage, "upgrade web web --attach drop.yaml --no-operator --yes", 1).await;
+    assert!(refused.contains("PersistentVolumeClaim"), "{refused}");
+    assert_eq!(data(&stage).await, attached);
+    assert!(stage.object("v1", "PersistentVolumeClaim", "data").await.is_object());
+    run(&stage, "upgrade web web --attach none.yaml --no-operator --yes", 0).await;
+    assert_eq!(data(&stage).await, json!({"word": "none"}));
+}

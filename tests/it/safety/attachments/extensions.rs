@@ -1,0 +1,155 @@
+//! The extensions that ship with Barbless.
+
+use base64::prelude::*;
+
+use super::*;
+
+/// An operator, and the package `shop` with one more template.
+async fn start(permissions: &Value, manifest: &str, template: &Value) -> (Stage, Operating) {
+    let stage = Stage::new().await;
+    allow(&stage, permissions);
+    stage.publish(&plain("shop", "1.0.0", manifest).with("templates/more.yaml", &template.to_string()));
+    let operator = stage.operator(&[]).await;
+    (stage, operator)
+}
+
+fn permitted(name: &str, settings: Value, permissions: &Value) -> Value {
+    let mut entry = extension(name, settings);
+    entry["permissions"] = permissions.clone();
+    json!({"extensions": [entry]})
+}
+
+async fn retry(stage: &Stage, token: &str) {
+    annotate(stage, barbless_domain::request::RETRY, Some(token)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_for_an_object_is_progress_until_the_deadline() {
+    let read = json!([permission("", "ConfigMap", &["watch"])]);
+    let (stage, _operator) = start(&read, "", &deployment("server").0).await;
+    create(&stage, permitted("wait-for-object", json!({"objects": [{"kind": "ConfigMap", "name": "go"}]}), &read))
+        .await;
+    let web = says(&stage, "ConfigMap go does not exist").await;
+    assert_eq!((condition(&web, "Stalled").as_str(), data(&stage).await), ("", Value::Null), "{web}");
+    stage.change("web", json!({"release": {"timeout": "1s"}})).await;
+    says(&stage, "HookWaitTimedOut").await;
+    stage.change("web", json!({"release": null})).await;
+    stage.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "go"}})).await.unwrap();
+    stage.ready("web").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_value_comes_from_a_secret_and_stays_out_of_the_status() {
+    let read = json!([permission("", "Secret", &["watch"])]);
+    let (stage, _operator) = start(&read, "", &deployment("server").0).await;
+    let source = json!({"kind": "Secret", "name": "vault", "field": "/data/word", "to": "/word"});
+    create(&stage, permitted("values-from-object", json!({"values": [source]}), &read)).await;
+    says(&stage, "Secret vault has no /data/word").await;
+    let secret = json!({"metadata": {"name": "vault"}, "stringData": {"word": "grüße-aus-dem-tresor"}});
+    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    stage.shows("web", "word", json!("grüße-aus-dem-tresor")).await;
+    assert!(!stage.ready("web").await.to_string().contains("tresor"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_changed_object_restarts_its_workload() {
+    let (read, mut server) = (json!([permission("", "ConfigMap", &["watch"])]), deployment("server").0);
+    server["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "flags"}}]);
+    let (stage, operator) = start(&read, "", &server).await;
+    stage
+        .send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "flags"}, "data": {"a": "1"}}))
+        .await
+        .unwrap();
+    create(&stage, permitted("restart-on-change", json!({"objects": [{"kind": "ConfigMap", "name": "flags"}]}), &read))
+        .await;
+    stage.ready("web").await;
+    let template = async || stage.object("apps/v1", "Deployment", "server").await["spec"]["template"].take();
+    let first = template().await;
+    let operator = restart(&stage, operator).await;
+    assert_eq!(template().await, first);
+    stage.send("PATCH", "api/v1", "configmaps/flags", &json!({"data": {"a": "2"}})).await.unwrap();
+    retry(&stage, "1").await;
+    eventually("a new template", async || (template().await != first).then_some(()).ok_or_else(String::new)).await;
+    stage.ready("web").await;
+
+    let second = template().await;
+    stage.send("DELETE", "api/v1", "configmaps/flags", &json!({})).await.unwrap();
+    let _operator = restart(&stage, operator).await;
+    assert_eq!(template().await, second);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn volumes_grow_and_keep_their_claims() {
+    let permissions = json!([
+        permission("apps", "StatefulSet", &["watch", "delete"]),
+        permission("", "PersistentVolumeClaim", &["watch", "patch"])
+    ]);
+    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let mut set = deployment("db").0;
+    (set["kind"], set["spec"]["serviceName"]) = ("StatefulSet".into(), "db".into());
+    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
+    let (stage, _operator) = start(&permissions, "", &set).await;
+    let class = stage.api.namespace();
+    let object = json!({"metadata": {"name": class}, "provisioner": "example.com/disk", "allowVolumeExpansion": true});
+    stage.request("POST", "/apis/storage.k8s.io/v1/storageclasses", &object).await.unwrap();
+    let mut bound = json!({"metadata": {"name": "data-db-0"}, "spec": claim});
+    (bound["spec"]["storageClassName"], bound["spec"]["volumeName"]) = (class.into(), class.into());
+    let uid = stage.send("POST", "api/v1", "persistentvolumeclaims", &bound).await.unwrap()["metadata"]["uid"].take();
+    let status = json!({"status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}});
+    stage.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0/status", &status).await.unwrap();
+    create(&stage, json!({})).await;
+    stage.ready("web").await;
+
+    let resize =
+        |size: &str| json!({"extensions": [extension("resize-volumes", json!({"statefulSet": "db", "size": size}))]});
+    let sizes = async || {
+        let (set, claim) = (
+            stage.object("apps/v1", "StatefulSet", "db").await,
+            stage.object("v1", "PersistentVolumeClaim", "data-db-0").await,
+        );
+        let size = |it: &Value| it["spec"]["resources"]["requests"]["storage"].clone();
+        json!([size(&set["spec"]["volumeClaimTemplates"][0]), size(&claim), claim["metadata"]["uid"]])
+    };
+    stage.change("web", resize("2Gi")).await;
+    let grown = json!(["2Gi", "2Gi", uid]);
+    eventually("larger volumes", async || {
+        Some(sizes().await).filter(|it| *it != grown).map_or(Ok(()), |it| Err(it.to_string()))
+    })
+    .await;
+    stage.ready("web").await;
+    stage.change("web", resize("1500Mi")).await;
+    says(&stage, "cannot shrink").await;
+    assert_eq!(sizes().await, grown);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_gets_a_certificate_that_survives_a_restart() {
+    let kinds = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];
+    let apply =
+        json!([{"apiGroups": ["admissionregistration.k8s.io"], "kinds": kinds, "verbs": ["apply"], "cluster": true}]);
+    let namespace = "{{ .Release.Namespace }}";
+    // It has no rules, so the API server never calls it.
+    let webhook = json!({"name": "a.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
+                         "clientConfig": {"service": {"name": "guard", "namespace": namespace}}});
+    let configuration = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kinds[0], "metadata": {"name": namespace}, "webhooks": [webhook]});
+    let (stage, operator) = start(&apply, &format!("permissions: {apply}"), &configuration).await;
+    create(
+        &stage,
+        json!({"extensions": [extension("webhook-certificate", json!({"service": "guard", "secretName": "tls"}))]}),
+    )
+    .await;
+    stage.ready("web").await;
+    let path =
+        format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{}", stage.api.namespace());
+    let issued = stage.object("v1", "Secret", "tls").await["data"].take();
+    assert_eq!(
+        stage.request("GET", &path, &json!({})).await.unwrap()["webhooks"][0]["clientConfig"]["caBundle"],
+        issued["ca.crt"]
+    );
+    assert!(
+        BASE64_STANDARD.decode(issued["tls.crt"].as_str().unwrap()).unwrap().starts_with(b"-----BEGIN CERTIFICATE")
+    );
+    let _operator = restart(&stage, operator).await;
+    assert_eq!(stage.object("v1", "Secret", "tls").await["data"], issued);
+    stage.delete("web").await;
+}
