@@ -1039,7 +1039,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: approve permissions and attachments in separate objects
-              rule: "!(has(self.attachments) && has(self.permissions))"
+              rule: "!has(self.attachments) || !has(self.permissions) || size(self.attachments) == 0 || size(self.permissions) == 0"
         required:
         - spec
         title: ApplicationApproval

@@ -198,6 +198,17 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
         ),
     }
     if let Some(identity) = identity {
+        let attachments = &identity.attachments;
+        if !attachments.all.is_empty() || !attachments.changes.is_empty() {
+            lines.push(
+                "warning: the next helm upgrade undoes what attachments and afterRender hooks did. It deletes the objects \
+                 that they added or renamed, including PVCs; use a post-renderer, or put the changes into the chart:"
+                    .to_owned(),
+            );
+            let names = attachments.all.iter().map(|it| it.attachment.name.as_str());
+            let editors = names.chain(attachments.changes.iter().map(|it| it.by.as_str()));
+            lines.extend(std::collections::BTreeSet::from_iter(editors).into_iter().map(|name| format!("  {name}")));
+        }
         if identity.name != id.release_name() {
             lines.push(format!(
                 "warning: the templates saw .Release.Name {}, and Helm passes {}; an upgrade replaces every object that is \

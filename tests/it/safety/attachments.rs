@@ -235,7 +235,7 @@ async fn an_approval_is_bound_to_the_text_that_it_showed() {
             stage.until("web", "awaiting approval", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
         let (namespace, pending) = (stage.api.namespace(), &web["status"]["pendingApproval"]);
         let name = format!("{namespace}-{}", pending["id"].as_str().unwrap());
-        let spec = json!({"packageRepositoryName": "local", "packageName": "shop", "namespaces": [namespace], "attachments": pending["attachments"]});
+        let spec = json!({"packageRepositoryName": "local", "packageName": "shop", "namespaces": [namespace], "permissions": [], "attachments": pending["attachments"]});
         let object = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "ApplicationApproval", "metadata": {"name": name}, "spec": spec});
         stage.request("POST", "/apis/deckhouse.io/v1alpha1/applicationapprovals", &object).await.unwrap();
         format!("/apis/deckhouse.io/v1alpha1/applicationapprovals/{name}")

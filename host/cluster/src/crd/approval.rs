@@ -31,7 +31,7 @@ pub(super) fn permissions(_: &mut SchemaGenerator) -> Schema {
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [{
-    "rule": "!(has(self.attachments) && has(self.permissions))",
+    "rule": "!has(self.attachments) || !has(self.permissions) || size(self.attachments) == 0 || size(self.permissions) == 0",
     "message": "approve permissions and attachments in separate objects",
 }]))]
 pub struct ApplicationApprovalSpec {

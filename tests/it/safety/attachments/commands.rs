@@ -53,4 +53,7 @@ async fn an_upgrade_keeps_the_attachments_and_a_patch_deletes_no_data() {
     assert!(stage.object("v1", "PersistentVolumeClaim", "data").await.is_object());
     run(&stage, "upgrade web web --attach none.yaml --no-operator --yes", 0).await;
     assert_eq!(data(&stage).await, json!({"word": "none"}));
+    run(&stage, "upgrade web web --attach team.yaml --no-operator --yes", 0).await;
+    let ejected = run(&stage, "eject web --yes", 0).await;
+    assert!(ejected.contains("including PVCs") && ejected.contains("  patches[0]"), "{ejected}");
 }
