@@ -92,6 +92,15 @@ async fn volumes_grow_and_keep_their_claims() {
     let class = stage.api.namespace();
     let object = json!({"metadata": {"name": class}, "provisioner": "example.com/disk", "allowVolumeExpansion": true});
     stage.request("POST", "/apis/storage.k8s.io/v1/storageclasses", &object).await.unwrap();
+    // A real control plane unbinds a claim whose volume does not exist.
+    if stage.api.is_real() {
+        let spec = json!({
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "storageClassName": class,
+            "csi": {"driver": "disk.example.com", "volumeHandle": class},
+        });
+        let volume = json!({"metadata": {"name": class}, "spec": spec});
+        stage.request("POST", "/api/v1/persistentvolumes", &volume).await.unwrap();
+    }
     let mut bound = json!({"metadata": {"name": "data-db-0"}, "spec": claim});
     (bound["spec"]["storageClassName"], bound["spec"]["volumeName"]) = (class.into(), class.into());
     let uid = stage.send("POST", "api/v1", "persistentvolumeclaims", &bound).await.unwrap()["metadata"]["uid"].take();
