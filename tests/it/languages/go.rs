@@ -68,6 +68,7 @@ fn go_hooks_edit_rendered_objects_wait_and_publish_outputs() {
     let (package, suite) = (workspace("go-lifecycle"), root().join("tests/languages"));
     copy(&suite.join("go-lifecycle"), &package);
     copy(&suite.join("lifecycle"), &package);
+    copy(&suite.join("common/openapi"), &package.join("openapi"));
     write(&package.join("package.yaml"), "{type: Application, name: lifecycle, version: 0.1.0}");
     assert!(test_with_guest_sdk(&package).contains("4 passed"));
 }

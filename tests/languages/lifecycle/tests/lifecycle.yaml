@@ -12,6 +12,7 @@ cases:
           object: {metadata: {name: web, labels: {team: shop}}, spec: {ports: [{port: 80}]}}
   - name: a hook answers not yet
     hook: wait
+    settings: {action: wait}
     expect: {error: {code: HookNotYet, message: the database starts, retryAfterMs: 7000}}
   - name: a hook knows the previous version, and publishes an output
     hook: announce

@@ -3,7 +3,8 @@ from deckhouse import hook
 
 
 def main(ctx):
-    lifecycle.not_yet(ctx, "the database starts", 7)
+    if ctx.config_values["action"] == "wait":
+        lifecycle.not_yet(ctx, "the database starts", 7)
 
 
 if __name__ == "__main__":

@@ -94,7 +94,9 @@ hook("label", { afterRender: 10 }, (ctx) => {
   }
 });
 
-hook("wait", { schedule: [{ name: "yearly", crontab: "@yearly" }] }, (ctx) => ctx.notYet("the database starts", 7));
+hook<{ action: string }>("wait", { schedule: [{ name: "yearly", crontab: "@yearly" }] }, (ctx) => {
+  if (ctx.settings.action === "wait") ctx.notYet("the database starts", 7);
+});
 
 hook("announce", { afterHelm: 10 }, (ctx) => {
   const { action, previousVersion } = ctx.release();

@@ -111,8 +111,11 @@ fn label(ctx: &mut Context) -> Result<()> {
 }
 
 #[hook(schedule = "@yearly")]
-fn wait(_: &mut Context) -> Result<()> {
-    Err(Error::not_yet("the database starts", std::time::Duration::from_secs(7)))
+fn wait(ctx: &mut Context) -> Result<()> {
+    match ctx.settings().require::<String>("/action")?.as_str() {
+        "wait" => Err(Error::not_yet("the database starts", std::time::Duration::from_secs(7))),
+        _ => Ok(()),
+    }
 }
 
 #[hook(after_helm)]
