@@ -16,6 +16,7 @@ mod component;
 mod error;
 mod lines;
 mod manifest;
+pub(crate) mod overlooked;
 mod program;
 mod sources;
 mod target;

@@ -88,6 +88,14 @@ pub(crate) enum Unbuilt {
 }
 
 pub(crate) fn build_with(package: &Path, ui: &Ui, unbuilt: Unbuilt) -> Result<(), Report> {
+    if !is_download(package) {
+        build::overlooked::warnings(package).iter().for_each(|it| tracing::warn!("{it}"));
+    }
+    build_sources(package, ui, unbuilt)
+}
+
+/// The same without warnings about overlooked hooks.
+pub(crate) fn build_sources(package: &Path, ui: &Ui, unbuilt: Unbuilt) -> Result<(), Report> {
     // A build runs outside the sandbox, and a downloaded chart can contain sources and a build command.
     if is_download(package) || !build::has_sources(package) {
         return Ok(());

@@ -12,6 +12,7 @@ import { crypto, random, useSeedOfRun } from "./crypto.ts";
 import { TextDecoder, TextEncoder } from "./encoding.ts";
 import { runToCompletion, timers, trackRejection } from "./event-loop.ts";
 import { Headers, Request, Response, fetch } from "./fetch.ts";
+import { parse } from "./json.ts";
 import { builtIn, importScripts, load, resolve } from "./modules.ts";
 import { URL, URLSearchParams } from "./url.ts";
 
@@ -36,6 +37,7 @@ function abort(error: unknown): never {
 
 native.limitStack(STACK_BYTES);
 Object.assign(Error, { stackTraceLimit: 64 });
+Object.assign(JSON, { parse });
 Object.assign(Math, { random });
 Object.assign(host, bridge);
 Object.assign(globalThis, timers, { self: globalThis, console, crypto, fetch, structuredClone });

@@ -13,10 +13,11 @@ use serde::Deserialize;
 use super::cargo::{Excerpt, wait};
 use super::{BuildError, Built, Options, ProgramProblem, TIMEOUT, component, finished, read_bounded, search_path};
 use stamp::Stamp;
+pub(super) use stamp::has_stamp;
 
 mod custom;
 mod go;
-mod python;
+pub(super) mod python;
 mod stamp;
 pub(crate) mod typescript;
 
@@ -39,7 +40,7 @@ pub(crate) struct Program {
     /// Relative to the package.
     folder: String,
     language: Language,
-    component: PathBuf,
+    pub(super) component: PathBuf,
 }
 
 /// What a build tool writes to standard output.
@@ -92,7 +93,7 @@ pub(crate) fn programs(package: &Path) -> Vec<Program> {
 }
 
 /// The sorted names in a folder, without hidden ones and without what tools leave there.
-fn children(folder: &Path) -> Vec<String> {
+pub(super) fn children(folder: &Path) -> Vec<String> {
     let names = fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
     let is_output =
         |name: &str| name.contains(".wasm") || ["__pycache__", "node_modules", "target", "venv"].contains(&name);
@@ -100,7 +101,7 @@ fn children(folder: &Path) -> Vec<String> {
 }
 
 /// A folder and the folders below it, without following links.
-fn folders_below(folder: &Path) -> BTreeSet<PathBuf> {
+pub(super) fn folders_below(folder: &Path) -> BTreeSet<PathBuf> {
     let inner = children(folder).into_iter().map(|name| folder.join(name)).filter(|it| it.is_dir() && !it.is_symlink());
     inner.flat_map(|it| folders_below(&it)).chain([folder.to_owned()]).collect()
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{component, manifest};
 
-const SECTION: &str = "barbless-sources";
+pub(super) const SECTION: &str = "barbless-sources";
 /// Deeper than any source tree, so that a loop of links ends.
 const DEPTH_MAX: usize = 16;
 

@@ -22,6 +22,7 @@ pub(super) fn command(args: &crate::cli::Build) -> Result<Exit, Report> {
     let build = if args.crates { build::build_crates } else { build::build_package };
     let mut built = Vec::new();
     for folder in &folders {
+        build::overlooked::warnings(folder).iter().for_each(|it| tracing::warn!("{it}"));
         built.extend(build(folder, &options).map_err(|error| local_package::build_report(&error))?);
     }
     for one in &built {

@@ -12,7 +12,7 @@ use super::permissions::needs_beyond;
 use crate::cli::Permissions;
 use crate::cli::authoring::Lint;
 use crate::ui::Ui;
-use crate::{local_package, output};
+use crate::{build, local_package, output};
 
 #[derive(Default)]
 struct Findings {
@@ -24,8 +24,9 @@ struct Findings {
 
 pub(super) async fn command(Lint { package, strict, settings, platform, limits }: Lint) -> Result<Exit, Report> {
     local_package::manifest(&package)?;
-    local_package::build_all_hooks(&package, &Ui::new(true))?;
-    let findings = findings(&Permissions { settings, platform, limits, ..arguments(&package) }).await;
+    local_package::build_sources(&package, &Ui::new(true), local_package::Unbuilt::Try)?;
+    let mut findings = findings(&Permissions { settings, platform, limits, ..arguments(&package) }).await;
+    findings.warnings.extend(build::overlooked::warnings(&package).iter().map(|it| format!("warning: {it}")));
     let (errors, warnings) = (findings.errors.len(), findings.warnings.len());
     output::print(&format!("{}errors: {errors}, warnings: {warnings}\n", findings.text()))?;
     Ok(if errors > 0 || strict && warnings > 0 { Exit::Failed } else { Exit::Ok })

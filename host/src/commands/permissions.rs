@@ -63,18 +63,35 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
 fn explicit_grants(args: &Permissions) -> Result<Vec<String>, Report> {
     let source = bundle::platform::read_package(&args.package)?;
     let limits = args.limits.overrides().apply(GuestLimits::default());
-    let components = source.iter().filter(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm"));
+    let components =
+        Vec::from_iter(source.iter().filter(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm")));
     // The survey has already reported a component that cannot be read.
-    let facts = components.filter_map(|(_, wasm)| barbless_sandbox::facts(wasm, &limits).ok());
+    let facts = components.iter().filter_map(|(_, wasm)| barbless_sandbox::facts(wasm, &limits).ok());
     // An interpreter does not tell whether its script sends requests.
     let http = (!requested_hosts(&source).is_empty()).then_some(Interface::Http);
-    let imported = BTreeSet::from_iter(facts.flat_map(|it| it.interfaces).chain(http).filter(|it| !it.is_default()));
+    let reads = components.iter().any(|(_, wasm)| script_reads_cluster(wasm)).then_some(Interface::Cluster);
+    let imported = facts.flat_map(|it| it.interfaces).chain(http).chain(reads);
+    let imported = BTreeSet::from_iter(imported.filter(|it| !it.is_default()));
     let imported = Vec::from_iter(imported.iter().map(|it| it.as_str()));
     let interfaces = (!imported.is_empty()).then(|| format!("extraInterfaces: [{}]", imported.join(", ")));
     let manifest =
         source.manifest_file().and_then(|file| Document::parse(file, str::from_utf8(source.get(file)?).ok()?).ok());
     let hosts = manifest.and_then(|it| Some(format!("httpHosts: {}", it.value.get("httpHosts")?)));
     Ok(interfaces.into_iter().chain(hosts).collect())
+}
+
+/// Whether the JavaScript or Python source in a component names a client of the cluster.
+fn script_reads_cluster(component: &[u8]) -> bool {
+    const CLIENTS: [&str; 6] = [
+        "barbless/cluster",
+        "barbless.cluster",
+        "cluster.get(",
+        "cluster.list(",
+        "import kubernetes",
+        "from kubernetes",
+    ];
+    let source = barbless_sandbox::script::split(component).map(|(_, source)| String::from_utf8_lossy(source));
+    source.is_some_and(|source| CLIENTS.iter().any(|it| source.contains(it)))
 }
 
 /// What the package needs beyond a grant, and the warnings of loading and rendering it.

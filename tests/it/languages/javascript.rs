@@ -65,6 +65,20 @@ fn a_script_that_cannot_load_is_reported_with_its_line() {
     }
 }
 
+#[test]
+fn json_that_cannot_be_parsed_is_not_quoted_and_a_read_of_the_cluster_needs_its_interface() {
+    let folder = tempfile::tempdir().unwrap();
+    write(&folder.path().join("package.yaml"), "{type: Application, name: shop, version: 1.0.0}");
+    let code = "import { hook } from 'barbless';\nimport 'barbless/cluster';\n\
+        hook('a', { beforeHelm: 1 }, () => JSON.parse('Zx81kQp0' + '-9'));";
+    write(&folder.path().join("hooks/a.ts"), code);
+    let printed = fails("dev", folder.path(), &["--once"], &["hooks/a.ts:3: SyntaxError: JSON.parse"]);
+    assert!(!printed.contains("Zx81"), "{printed}");
+    assert!(succeeds("permissions", folder.path(), &[]).contains("extraInterfaces: [cluster]"));
+    write(&folder.path().join("hooks/b.cjs"), "hook('b')");
+    fails("lint", folder.path(), &["--strict"], &["warning: hooks/b.cjs looks like a hook"]);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_runs_scripts_from_a_folder() {
     let stage = Stage::new().await;

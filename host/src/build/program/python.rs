@@ -17,7 +17,7 @@ const SETTINGS_CHECK: &str = "check_settings.py";
 
 /// The hooks and the settings check among the Python files, relative to the package. As in addon-operator, `lib`
 /// folders hold none.
-pub(super) fn scripts(package: &Path) -> Vec<String> {
+pub(in crate::build) fn scripts(package: &Path) -> Vec<String> {
     let hooks = package.join("hooks");
     let (mut scripts, mut speaks_protocol) = (Vec::new(), false);
     for folder in folders_below(&hooks) {

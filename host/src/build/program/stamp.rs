@@ -46,11 +46,7 @@ impl Stamp {
 
     /// `None` for a component without a stamp.
     pub(super) fn is_current(bytes: &[u8], root: &Path, tools: Option<&Dir<'_>>) -> Option<bool> {
-        let text = match script::split(bytes) {
-            Some((_, source)) => source.rsplit(|it| *it == b'\n').next()?.strip_prefix(SECTION.as_bytes())?,
-            None => component::section(bytes, SECTION)?,
-        };
-        let stamp = serde_json::from_slice::<Self>(text);
+        let stamp = serde_json::from_slice::<Self>(text_in(bytes)?);
         Some(stamp.is_ok_and(|it| it.digest == it.compute(root, tools)))
     }
 
@@ -78,6 +74,17 @@ impl Stamp {
             &[digest_of(root, &self.paths(root)).into_bytes(), tools.map(contents).unwrap_or_default()].concat(),
         )
     }
+}
+
+fn text_in(component: &[u8]) -> Option<&[u8]> {
+    match script::split(component) {
+        Some((_, source)) => source.rsplit(|it| *it == b'\n').next()?.strip_prefix(SECTION.as_bytes()),
+        None => component::section(component, SECTION),
+    }
+}
+
+pub(in crate::build) fn has_stamp(component: &[u8]) -> bool {
+    text_in(component).is_some()
 }
 
 fn contents(folder: &Dir<'_>) -> Vec<u8> {

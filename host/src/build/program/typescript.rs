@@ -22,7 +22,7 @@ fn manifest(folder: &Path) -> Value {
 }
 
 /// A project opts in with the key `barbless` in its package.json.
-pub(super) fn is_project(folder: &Path) -> bool {
+pub(in crate::build) fn is_project(folder: &Path) -> bool {
     manifest(folder).get("barbless").is_some()
 }
 
