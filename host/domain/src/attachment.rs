@@ -207,6 +207,9 @@ impl AttachmentSpec {
         let items = items.ok_or_else(|| invalid(field, format!("it must be a list of at most {max} entries")))?;
         let entries = items.iter().enumerate().map(|(index, item)| {
             let place = format!("{field}[{index}]");
+            if item.get("patch").is_some_and(|it| it.is_object() || it.is_array()) {
+                return Err(invalid(&place, "`patch` must be text").hint("write `patch: |`, and the patch below it"));
+            }
             T::deserialize(item).map_err(|why| invalid(&place, why)).map(|entry| (place, entry))
         });
         entries.collect()

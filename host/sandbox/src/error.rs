@@ -170,7 +170,7 @@ pub enum LoadError {
         source: std::io::Error,
     },
     /// `describe` did not end well.
-    #[error("the component does not describe its hooks: {end}")]
+    #[error("loading the hooks failed: {end}")]
     Describe {
         /// How it ended.
         end: RunEnd,
@@ -260,6 +260,9 @@ impl LoadError {
             }
             Self::Compile { .. } | Self::Engine { .. } => "build it again with a current toolchain".to_owned(),
             Self::Compiler { .. } => "check that this host can start its own executable".to_owned(),
+            Self::Describe { end: RunEnd::Trap { panic: Some(_), .. }, .. } => {
+                "correct the code; everything outside of a hook's function runs when it is loaded".to_owned()
+            }
             Self::Describe { .. } => {
                 "`describe` must return quickly and use nothing but `log`; check the hook's logs"
                     .to_owned()

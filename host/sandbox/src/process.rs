@@ -64,7 +64,11 @@ pub(crate) fn declarations(hooks: &[HookConfig]) -> Result<Vec<HookDeclaration>,
             }
             Err(problems) => {
                 // The lines are not those of a file.
-                let problems = problems.iter().map(|it| format!("{} {}", it.path, it.message).trim().to_owned());
+                let problems = problems.iter().map(|it| {
+                    let place = if it.path.is_empty() { String::new() } else { format!("{}: ", it.path) };
+                    let hint = it.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
+                    format!("{place}{}{hint}", it.message)
+                });
                 let what = format!("hook '{}': {}", hook.name, Vec::from_iter(problems).join("; "));
                 return Err(LoadError::BadDeclaration { what: shown(&what, 2048) });
             }

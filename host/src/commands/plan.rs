@@ -248,6 +248,7 @@ pub(crate) async fn predict(
             Err(_) => break,
         }
     }
+    warnings.extend(rehearsal.waiting());
     let writer = Writer::new(wish, &rehearsal, &foreseen, &redactor.secrets());
     Ok((writer.document(wish, &rehearsal, &foreseen, &warnings), rehearsal))
 }
@@ -405,6 +406,8 @@ impl Writer {
         }
         for object in objects {
             match object.change {
+                // The hook may be waiting to replace this object, as `resize-volumes` does.
+                Change::Refused if rehearsal.waiting().next().is_some() => {}
                 Change::Refused => {
                     let message = object.notes.join(": ");
                     let reason = object.reason.clone().unwrap_or_default();
@@ -436,7 +439,7 @@ impl Writer {
     }
 
     fn run(&mut self, run: &DryRunHook) -> HookPart {
-        let DryRunHook { hook, trigger, failure, log, before, after, operations, told: _ } = run;
+        let DryRunHook { hook, trigger, failure, log, before, after, operations, waiting: _, told: _ } = run;
         let mut lines: Vec<String> =
             log.iter().take(LOG_LINES_MAX).map(|line| self.secrets.mask_text(&line.to_string())).collect();
         if log.len() > LOG_LINES_MAX {

@@ -66,6 +66,17 @@ pub fn edits_of(changes: &[Change], kind: &str, name: &str) -> impl Iterator<Ite
     changes.iter().filter(move |it| it.kind == kind && it.name == name).map(ToString::to_string)
 }
 
+/// Adds to a failure about invalid objects that their templates may not be the cause.
+#[must_use]
+pub fn with_edits(failure: Failure, changes: &[Change]) -> Failure {
+    if failure.reason != Code::BadManifest || changes.is_empty() {
+        return failure;
+    }
+    let edits = changes.iter().take(FIELDS_MAX).map(|it| format!("\n  {} {}: {it}", it.kind, it.name));
+    let known = failure.hint.as_deref().map(|hint| format!("{hint}; ")).unwrap_or_default();
+    failure.hint(format!("{known}also check the edits after the render:{}", String::from_iter(edits)))
+}
+
 impl std::fmt::Display for Change {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.effect {
@@ -149,12 +160,20 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    /// Applies a JSON patch. As in Kubernetes and Kustomize, `replace` adds a key that its map lacks.
+    /// Applies a JSON patch. As in Kustomize, `replace` adds a key that its map lacks, and an annotation can be added to an
+    /// object that has none.
     pub(super) fn json_patch(&mut self, index: usize, operations: &Value) -> Result<(), Failure> {
         let mut object = self.get(index).cloned().unwrap_or_default();
         let operations = Vec::<PatchOperation>::deserialize(operations);
         for (number, operation) in (1..).zip(operations.map_err(|_| self.failure(index, "it is not a JSON patch"))?) {
             let path = operation.path().to_string();
+            if matches!(operation, PatchOperation::Add(_) | PatchOperation::Replace(_))
+                && path.starts_with("/metadata/annotations/")
+                && let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut)
+                && metadata.get("annotations").is_none_or(Value::is_null)
+            {
+                metadata.insert("annotations".to_owned(), serde_json::Map::new().into());
+            }
             let has_parent = path.rsplit_once('/').and_then(|(it, _)| object.pointer(it)).is_some_and(Value::is_object);
             let operation = match operation {
                 PatchOperation::Replace(it) if has_parent => {

@@ -194,3 +194,12 @@ fn a_malformed_entry_is_named() {
         assert!(failure.message.contains(text), "{failure:?}");
     }
 }
+
+#[test]
+fn a_json_patch_adds_the_first_annotation_but_no_other_missing_map() {
+    let add = |path: &str| {
+        patched(json!({"target": {"kind": "Kite"}, "patch": format!("[{{op: add, path: {path}, value: b}}]")}))
+    };
+    assert_eq!(add("/metadata/annotations/a").unwrap().0[1]["metadata"]["annotations"], json!({"a": "b"}));
+    assert!(add("/metadata/labels/a").unwrap_err().message.contains("its parent does not exist"));
+}

@@ -79,6 +79,10 @@ async fn objects(
     let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "render", facts);
     let input = ApplicationInput { options: seen.options(), desired: seen.desired };
     let run = Box::pin(dry_run(services, instance, input)).await;
+    for mut note in run.waiting() {
+        redactor.redact(&mut note);
+        tracing::warn!("{note}");
+    }
     let rendered = run.planned.and_then(|it| it.rendered).ok_or_else(|| {
         let mut failure = run.failure.unwrap_or_else(|| Code::InternalError.failure("nothing was rendered"));
         redactor.redact_failure(&mut failure);

@@ -57,3 +57,54 @@ async fn an_upgrade_keeps_the_attachments_and_a_patch_deletes_no_data() {
     let ejected = run(&stage, "eject web --yes", 0).await;
     assert!(ejected.contains("including PVCs") && ejected.contains("  patches[0]"), "{ejected}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistake_in_an_attachment_is_reported_with_its_place_and_remedy() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    let patch = |patch: Value| json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": patch}]}).to_string();
+    let cases = [
+        ("a.ts", script("let = ;"), 1, "attachment 'a': loading the hooks failed: SyntaxError: a.ts:2"),
+        ("a.ts", script("hook('a', { afterrender: 1 }, () => {});"), 1, "did you mean 'afterRender'?"),
+        (
+            "a.ts",
+            script("hook('a', { beforeHelm: 1 }, (ctx) => ctx.notYet('no database', 1));"),
+            0,
+            "not yet: no database",
+        ),
+        ("a.yaml", patch(json!({"data": {}})), 2, "write `patch: |`"),
+        (
+            "a.yaml",
+            patch("metadata: {labels: {a: 1}}".into()),
+            1,
+            "ConfigMap web-config: patches[0] changes metadata.labels",
+        ),
+    ];
+    for (file, text, code, expected) in cases {
+        std::fs::write(stage.path(file), text).unwrap();
+        let printed = run(&stage, &format!("render web --attach {file}"), code).await;
+        assert!(printed.contains(expected), "{printed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_does_not_fail_on_an_object_that_a_waiting_hook_replaces() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    let mut set = deployment("db").0;
+    (set["kind"], set["spec"]["serviceName"], set["spec"]["replicas"]) = ("StatefulSet".into(), "db".into(), 0.into());
+    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
+    std::fs::write(stage.path("web/templates/claim.yaml"), set.to_string()).unwrap();
+    let resize = extension("resize-volumes", json!({"statefulSet": "db", "size": "2Gi"}));
+    let path = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
+    let patch = json!({"target": {"name": "db"}, "patch": format!("[{{op: replace, path: {path}, value: 2Gi}}]")});
+    std::fs::write(stage.path("resize.yaml"), json!({"extensions": [resize]}).to_string()).unwrap();
+    std::fs::write(stage.path("patch.yaml"), json!({"patches": [patch]}).to_string()).unwrap();
+    run(&stage, "install web web --no-operator --yes", 0).await;
+    run(&stage, "upgrade web web --attach patch.yaml --no-operator --dry-run", 1).await;
+    let plan = run(&stage, "upgrade web web --attach resize.yaml --no-operator --dry-run", 0).await;
+    assert!(plan.contains("not yet: replacing StatefulSet db"), "{plan}");
+}

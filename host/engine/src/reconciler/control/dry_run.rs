@@ -128,6 +128,14 @@ impl DryRunLoop {
     }
 }
 
+impl DryRun {
+    /// A note for each hook that answered "not yet". They are not redacted.
+    pub fn waiting(&self) -> impl Iterator<Item = String> {
+        let messages = self.runs.iter().filter_map(|run| run.waiting.as_ref());
+        messages.map(|it| format!("{it}; what the hook does after waiting is not shown"))
+    }
+}
+
 /// Predicts a reconciliation.
 ///
 /// # Assumptions

@@ -150,6 +150,8 @@ impl Handle {
         let mut seen = std::collections::BTreeSet::new();
         let operations = operations.filter(|it| seen.insert((it.hook.clone(), it.operation.clone())));
         run.failure.iter_mut().for_each(|it| parts.env.instance.redactor.redact_failure(it));
+        let mut waiting = run.waiting().next();
+        waiting.iter_mut().for_each(|it| parts.env.instance.redactor.redact(it));
         Ok(ApprovalPlan {
             id: pending.id,
             // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
@@ -158,7 +160,7 @@ impl Handle {
                 .collect(),
             objects: objects.collect(),
             operations: operations.collect(),
-            problem: run.failure.map(|it| format!("{}: {}", it.reason, it.message)),
+            problem: run.failure.map(|it| format!("{}: {}", it.reason, it.message)).or(waiting),
         })
     }
 }

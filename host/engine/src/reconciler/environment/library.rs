@@ -69,7 +69,9 @@ async fn compile(sandbox: &Sandbox, source: PackageSource, loading: &Loading) ->
         let Some(bytes) = package.component(path) else { continue };
         let name = format!("{path} of {}", package.manifest.name);
         let component = loading.report(&name, bytes.len(), sandbox.load(bytes.to_vec())).await.map_err(|error| {
-            Failure::new(error.reason(), format!("{path}: {}", crate::report::chain(&error))).hint(error.hint())
+            // The package has no such file, and the message names the script.
+            let place = if path == crate::bundle::scripts::COMPONENT { String::new() } else { format!("{path}: ") };
+            Failure::new(error.reason(), place + &crate::report::chain(&error)).hint(error.hint())
         })?;
         components.push((path.clone(), component));
     }

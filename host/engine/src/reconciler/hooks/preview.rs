@@ -29,6 +29,8 @@ pub struct DryRunHook {
     pub trigger: Trigger,
     /// Why it failed.
     pub failure: Option<Failure>,
+    /// What it waits for, if it answered "not yet". The dry run continues as if it had succeeded.
+    pub waiting: Option<String>,
     /// What it logged.
     pub log: Vec<LogLine>,
     /// The values before it.
@@ -79,9 +81,7 @@ pub(crate) async fn run(
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
         checked.and_then(|()| commit_values(&runner.packages, hook, effects.values).map(drop)).err()
     });
-    if let Some(waiting) = failure.take_if(|_| outcome.end.is_not_yet()) {
-        runner.env.progress(format!("{}; the plan shows what happens once it stops waiting", waiting.message));
-    }
+    let waiting = failure.take_if(|_| outcome.end.is_not_yet()).map(|it| it.message);
     for (_, fate) in &operations {
         match fate {
             PredictedResult::Denied(failure) => said.add(&failure.message),
@@ -95,8 +95,8 @@ pub(crate) async fn run(
     }
     let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
     let after = runner.packages.documents().values;
-    let run = DryRunHook { hook: hook.to_owned(), trigger, failure, log: outcome.log, before, after, operations, told };
-    Ok(run)
+    let (hook, log) = (hook.to_owned(), outcome.log);
+    Ok(DryRunHook { hook, trigger, failure, waiting, log, before, after, operations, told })
 }
 
 /// What would come of an operation.

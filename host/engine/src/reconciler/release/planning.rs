@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::attachment::draft::Change;
+use barbless_domain::attachment::draft::{Change, with_edits};
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
@@ -202,7 +202,8 @@ pub(crate) async fn planned(
         definitions: input.definitions.clone(),
         ..input
     });
-    let proposal = Box::pin(propose(&release.gate, package.origin(), input, options, made.missing)).await?;
+    let proposal = Box::pin(propose(&release.gate, package.origin(), input, options, made.missing)).await;
+    let proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     identity.exemptions = Some(release.gate.exemptions());
