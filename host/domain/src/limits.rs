@@ -153,8 +153,8 @@ pub const MARKETPLACE_PAUSE: Duration = Duration::from_secs(2 * 60);
 /// Failures in a row after which a hook counts as broken: it is still repeated at the longest delay, it is reported as
 /// such, and it no longer holds up the other hooks of its queue. Ten failures are about eight minutes.
 pub const BREAKER_FAILURES: u32 = 10;
-/// How long changes of objects are collected before the hook runs. Bursts come within milliseconds (a controller that
-/// makes ten Pods); longer would be felt, and what comes later is collected while the run is under way.
+/// How long changes of objects are collected before the hook runs, if they follow another change within this time. A lone
+/// change does not wait. Bursts come within milliseconds, as from a controller that makes ten Pods.
 pub const EVENT_DEBOUNCE: Duration = Duration::from_millis(10);
 /// How long it may take to carry out what one run asked for, and before that, to ask the grant for all of it. A thousand
 /// operations at an API server that takes a tenth of a second for each are a hundred seconds.

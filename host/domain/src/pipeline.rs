@@ -112,6 +112,8 @@ pub struct App {
     hooks: BTreeMap<String, Queue<HookTask>>,
     /// What is left of the rate limits of hooks.
     paces: BTreeMap<String, RateLimiter>,
+    /// Until when the next change for a hook counts as part of a burst.
+    bursts: BTreeMap<String, Time>,
     /// The hook that the head of the lifecycle queue runs.
     running_in_lifecycle: Option<String>,
     /// The synchronization runs of the bindings that are there were asked for.
@@ -232,6 +234,7 @@ impl App {
             lifecycle: Tracked::new(Queue::new(intervals.lifecycle, OnFailure::Block)),
             hooks: BTreeMap::new(),
             paces: BTreeMap::new(),
+            bursts: BTreeMap::new(),
             running_in_lifecycle: None,
             synchronised: false,
             started_hooks: BTreeSet::new(),

@@ -13,8 +13,10 @@ use crate::limits::Limit;
 use crate::operation::{Operation, OperationResult};
 use crate::reason::Code;
 
+mod delta;
 mod effects;
 
+pub use delta::{ItemChange, SnapshotDelta};
 pub use effects::RunEffects;
 
 /// Which application a hook runs for.
@@ -86,20 +88,31 @@ pub enum SnapshotState {
     NotSynchronised(String),
 }
 
-/// The objects of one kubernetes binding, ordered by namespace and name. Made once and never changed.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+/// The objects of one kubernetes binding, ordered by namespace and name. It does not change while it is shared.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Snapshot {
     /// The objects.
     pub items: Vec<Arc<SnapshotItem>>,
     #[serde(skip)]
     sum: Memo,
+    #[serde(skip)]
+    delta: Option<SnapshotDelta>,
+    /// Those of `items` that may hold a secret, if that is known.
+    #[serde(skip)]
+    sensitive: Option<Vec<Arc<SnapshotItem>>>,
+}
+
+impl PartialEq for Snapshot {
+    fn eq(&self, other: &Self) -> bool {
+        self.items == other.items
+    }
 }
 
 impl Snapshot {
     /// A snapshot of these objects.
     #[must_use]
     pub fn new(items: Vec<Arc<SnapshotItem>>) -> Self {
-        Self { items, sum: Memo::default() }
+        Self { items, ..Self::default() }
     }
 
     /// The object of this name.
@@ -110,7 +123,8 @@ impl Snapshot {
         self.items.get(index).cloned()
     }
 
-    /// Digest and size of the whole. Worked out once; an object that other snapshots have too is not read again.
+    /// Digest and size of the whole. Worked out once; an object that other snapshots have too is not read again. A snapshot
+    /// with a [delta](Self::delta) has the digest of that, so equal snapshots can have different digests.
     #[must_use]
     pub fn sum(&self) -> Sum {
         *self.sum.0.get_or_init(|| {
@@ -374,6 +388,7 @@ impl fmt::Display for RunEnd {
             Self::Ok => f.write_str("succeeded"),
             Self::HookError(error) if self.is_not_yet() => write!(f, "not yet: {}", error.message),
             Self::HookError(error) => write!(f, "{}: {}", error.code, error.message),
+            Self::Trap { panic: Some(panic), .. } if panic.location.is_empty() => f.write_str(&panic.message),
             Self::Trap { panic: Some(panic), .. } => write!(f, "panicked at {}: {}", panic.location, panic.message),
             Self::Trap { message, .. } => write!(f, "trapped: {message}"),
             Self::TimedOut { clock: Clock::Cpu, limit_ms } => {

@@ -4,18 +4,23 @@
 //! `metadata.managedFields` and `metadata.resourceVersion` do not count. A binding whose first list has not come, or
 //! whose filter fails, is *not synchronised*: that is a state of its own and never an empty snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
 use crate::hook::{Change, KubernetesBinding, Projection, WatchEventType};
-use crate::run::{Snapshot, SnapshotItem, SnapshotState};
+use crate::run::{ItemChange, Snapshot, SnapshotItem, SnapshotState};
 
 #[cfg(test)]
 mod tests;
 
 type Key = (String, String);
+
+/// A snapshot is made again from all objects once more than one in so many has changed.
+const OBJECTS_PER_CHANGE: usize = 8;
+/// The same after so many changes. Each moves a part of the list.
+const CHANGES_MAX: usize = 256;
 
 /// An object together with what the filter of the binding made of it.
 #[derive(Debug, Clone, PartialEq)]
@@ -67,7 +72,11 @@ pub struct SnapshotStore {
     items: BTreeMap<Key, Arc<SnapshotItem>>,
     memory_bytes: u64,
     state: State,
+    /// What the last run was given.
     view: Option<Arc<Snapshot>>,
+    /// The objects that have changed since.
+    stale: BTreeSet<Key>,
+    is_sensitive: fn(&SnapshotItem) -> bool,
 }
 
 #[derive(Debug)]
@@ -130,7 +139,16 @@ impl SnapshotStore {
             memory_bytes: 0,
             state: State::Waiting,
             view: None,
+            stale: BTreeSet::new(),
+            is_sensitive: |_| true,
         }
+    }
+
+    /// Internal. Says which objects [`Snapshot::sensitive_items`] has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_sensitive_items(self, is_sensitive: fn(&SnapshotItem) -> bool) -> Self {
+        Self { is_sensitive, ..self }
     }
 
     /// All objects, as of one moment: at the first list, and at each new list after the connection was lost. The
@@ -138,7 +156,7 @@ impl SnapshotStore {
     pub fn replace(&mut self, objects: Vec<Projected>) -> Vec<Change> {
         let first = matches!(self.state, State::Waiting);
         self.state = State::Synced;
-        self.view = None;
+        self.drop_view();
         self.memory_bytes = 0;
         let mut old = std::mem::take(&mut self.items);
         let mut changes = Vec::new();
@@ -189,7 +207,7 @@ impl SnapshotStore {
         let key = (namespace.to_owned(), name.to_owned());
         let item = self.items.remove(&key)?;
         self.memory_bytes -= entry_bytes(&item.projection, item.object.as_ref());
-        self.view = None;
+        self.outdate(&key);
         self.gone(&key, item)
     }
 
@@ -229,8 +247,15 @@ impl SnapshotStore {
             State::Waiting => SnapshotState::NotSynchronised("the initial list has not completed yet".to_owned()),
             State::Failed(reason) => SnapshotState::NotSynchronised(reason.clone()),
             State::Synced => {
-                let items = &self.items;
-                let view = self.view.get_or_insert_with(|| Arc::new(Snapshot::new(items.values().cloned().collect())));
+                let Self { items, view, stale, is_sensitive, .. } = self;
+                let whole = || Arc::new(Snapshot::classified(items.values().cloned().collect(), *is_sensitive));
+                let view = view.get_or_insert_with(whole);
+                if !stale.is_empty() {
+                    let changes = std::mem::take(stale).into_iter();
+                    let changes = changes.map(|key| ItemChange { item: items.get(&key).cloned(), key });
+                    // The previous run has ended, so this seldom copies.
+                    Arc::make_mut(view).update(changes.collect(), *is_sensitive);
+                }
                 SnapshotState::Ready(Arc::clone(view))
             }
         }
@@ -238,11 +263,25 @@ impl SnapshotStore {
 
     fn keep(&mut self, key: Key, object: Projected) {
         self.memory_bytes += object.memory_bytes();
+        self.outdate(&key);
         let Projected { namespace, name, projection, object } = object;
         if let Some(old) = self.items.insert(key, Arc::new(SnapshotItem::new(namespace, name, projection, object))) {
             self.memory_bytes -= entry_bytes(&old.projection, old.object.as_ref());
         }
+    }
+
+    fn outdate(&mut self, key: &Key) {
+        if self.view.is_some() {
+            self.stale.insert(key.clone());
+            if self.stale.len() > (self.items.len() / OBJECTS_PER_CHANGE).min(CHANGES_MAX) {
+                self.drop_view();
+            }
+        }
+    }
+
+    fn drop_view(&mut self) {
         self.view = None;
+        self.stale.clear();
     }
 
     fn change(&self, event: WatchEventType, (namespace, name): &Key) -> Option<Change> {

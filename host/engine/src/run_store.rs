@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use barbless_domain::error::is_out_of_space;
 use barbless_domain::external::Exchange;
@@ -26,6 +27,7 @@ mod disk;
 mod recording;
 mod rings;
 pub mod shown;
+mod stored_snapshot;
 
 pub use archive::Archive;
 pub use archive::component_digest;
@@ -36,8 +38,10 @@ const UNWRITTEN: usize = 1024;
 /// Inputs of runs that wait for the disk: each may keep documents alive that nothing else needs. A record beyond that is
 /// written without.
 const UNWRITTEN_INPUTS: usize = 64;
-/// Records written at once.
-const BATCH: usize = 64;
+/// The shortest time between two commits. A commit costs more than a small run.
+const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
+/// How long a reader waits for a commit.
+const FLUSH_WAIT: Duration = Duration::from_secs(5);
 /// Bytes of the input of one run that are kept in memory, where there is no disk.
 const MEMORY_INPUT_BYTES: usize = 256 * 1024;
 
@@ -347,7 +351,16 @@ impl RunLog {
     fn hand_over(&self, record: Option<NewRecord>, dropped: &[(String, u64)]) -> Result<(), RunsError> {
         let Some(disk) = &self.disk else { return Ok(()) };
         let dropped = dropped.iter().map(|(application, id)| disk::key(application, *id)).collect();
-        disk.hand_over(Job { record, dropped })
+        disk.hand_over(Job { record, dropped, committed: None })
+    }
+
+    /// Blocks until an [`Archive`] would have the records that were added so far, unless the disk is behind.
+    pub fn flush(&self) {
+        let (committed, done) = sync_channel(1);
+        let job = Job { record: None, dropped: Vec::new(), committed: Some(committed) };
+        if self.disk.as_ref().is_some_and(|disk| disk.hand_over(job).is_ok()) {
+            let _ = done.recv_timeout(FLUSH_WAIT);
+        }
     }
 
     /// The records of an application, oldest first.
@@ -399,20 +412,27 @@ fn owner_only(path: &Path) -> std::io::Result<()> {
 
 /// Writes what comes, several at a time, until nobody can send any more.
 fn write_all(disk: &mut Disk, inbox: &Receiver<Job>, inputs_waiting: &AtomicUsize) {
-    let mut failing = false;
+    let (mut failing, mut due) = (false, Instant::now());
     while let Ok(first) = inbox.recv() {
-        let mut jobs = vec![first];
-        jobs.extend(inbox.try_iter().take(BATCH - 1));
-        let written = guarded(disk::FILE, || disk.write(&jobs));
+        let (mut first, mut committed) = (Some(first), None);
+        // After a quiet time, the first record is committed at once.
+        let jobs = std::iter::from_fn(|| {
+            let wait = || due.checked_duration_since(Instant::now()).filter(|_| committed.is_none());
+            let mut job = first.take().or_else(|| inbox.recv_timeout(wait()?).ok())?;
+            committed = job.committed.take();
+            let inputs = job.record.iter().filter(|it| it.inputs.is_some()).count();
+            inputs_waiting.fetch_sub(inputs, Ordering::Relaxed);
+            Some(job)
+        });
+        let written = guarded(disk::FILE, || disk.write(jobs));
+        // The file could not even be prepared for writing.
+        let lost = first.iter().filter_map(|job| job.record.as_ref()?.inputs.as_ref()).count();
+        inputs_waiting.fetch_sub(lost, Ordering::Relaxed);
+        due = Instant::now() + COMMIT_INTERVAL;
         if let (false, Err(error)) = (std::mem::replace(&mut failing, written.is_err()), written) {
-            tracing::warn!(
-                records = jobs.len(),
-                error = crate::report::chain(&error),
-                "cannot write run records; new ones are kept in memory only"
-            );
+            let error = crate::report::chain(&error);
+            tracing::warn!(error, "cannot write run records; new ones are kept in memory only");
         }
-        let inputs = jobs.iter().filter_map(|job| job.record.as_ref()?.inputs.as_ref()).count();
-        inputs_waiting.fetch_sub(inputs, Ordering::Relaxed);
     }
 }
 

@@ -168,8 +168,8 @@ fn q_h_the_pause_after_failures() {
 fn q_i_a_hook_that_may_fail_is_dropped_alone() {
     let mut line = Line::new(&[hook("may", "main", true), hook("must", "main", false)]);
     line.due("may", "S");
-    line.due("may", "E");
     line.due("must", "S");
+    line.due("may", "E");
     let failed = || Answer::Failed(Failure::new("Broken", "it broke"));
     line.answer(failed());
     assert_eq!(line.runs, ["may schedule 1", "must schedule 1"], "the event is not dropped with the schedule");

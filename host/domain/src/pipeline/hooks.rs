@@ -56,9 +56,14 @@ impl App {
             return;
         }
         let Some(trigger) = self.without_awaited(hook, trigger) else { return };
-        let collects = matches!(trigger, Trigger::Events(_));
-        let start = if collects { now.after(limits::EVENT_DEBOUNCE) } else { now };
-        for (queue, trigger) in declaration.by_queue(trigger) {
+        let (collects, mut start) = (matches!(trigger, Trigger::Events(_)), now);
+        let tasks = declaration.by_queue(trigger);
+        if collects {
+            let until = now.after(limits::EVENT_DEBOUNCE);
+            self.bursts.retain(|_, until| *until > now);
+            start = self.bursts.insert(hook.to_owned(), until).map_or(now, |_| until);
+        }
+        for (queue, trigger) in tasks {
             self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
         }
     }

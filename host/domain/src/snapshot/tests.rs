@@ -101,3 +101,33 @@ fn changes_that_the_binding_does_not_ask_for_run_nothing() {
     assert_eq!(store.put(projected(&Projection::Whole, &pod("a", "1", "Pending"))), None);
     assert_eq!(store.len(), 1);
 }
+
+#[test]
+fn a_snapshot_that_follows_its_changes_equals_one_that_is_made_anew() {
+    let filter = Projection::Whole;
+    let is_failed = |item: &SnapshotItem| item.projection["status"]["phase"] == "Failed";
+    let mut store = SnapshotStore::new(&binding(filter.clone())).with_sensitive_items(is_failed);
+    store.replace((0..100).map(|number| projected(&filter, &pod(&number.to_string(), "1", "Running"))).collect());
+    let view = |store: &mut SnapshotStore| match store.view() {
+        SnapshotState::Ready(snapshot) => snapshot,
+        other => panic!("{other:?}"),
+    };
+    let (first, mut digests, mut deltas) = (view(&mut store), BTreeSet::new(), 0);
+    for step in 0..300_usize {
+        for change in 0..=step % 20 {
+            let name = ((step * 31 + change * 7) % 150).to_string();
+            let phase = ["Failed", "Running"][change % 2];
+            store.put(projected(&filter, &pod(&name, &step.to_string(), phase)));
+            if (step + change) % 4 == 0 {
+                store.remove("demo", &name);
+            }
+        }
+        let (followed, anew) = (view(&mut store), Snapshot::new(store.items.values().cloned().collect()));
+        assert_eq!((&*followed, followed.sum().bytes), (&anew, anew.sum().bytes));
+        assert!(followed.sensitive_items().iter().eq(anew.items.iter().filter(|it| is_failed(it))));
+        assert!(digests.insert(followed.sum().digest));
+        deltas += usize::from(followed.delta().is_some());
+    }
+    assert!((100..300).contains(&deltas), "{deltas}");
+    assert!(first.items.len() == 100 && first.sensitive_items().is_empty(), "a shared snapshot does not change");
+}

@@ -32,6 +32,7 @@ use self::snapshot_memory::SnapshotMemory;
 use super::environment::clock::{SLEEP_MAX, now};
 use super::environment::{Environment, locked};
 use super::package::{LoadedPackage, Packages};
+use crate::redaction::secrets::output::is_sensitive;
 
 mod filter_retries;
 pub(crate) mod listing;
@@ -140,7 +141,7 @@ async fn begin(
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.all_hooks().map(|(_, hook)| &hook.declaration) {
         for binding in hook.kubernetes() {
-            let store = SnapshotStore::new(binding);
+            let store = SnapshotStore::new(binding).with_sensitive_items(is_sensitive);
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }
     }

@@ -11,7 +11,7 @@ use redb::{ReadTransaction, ReadableDatabase as _};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::{RunsError, disk, failed, guarded};
+use super::{RunsError, disk, failed, guarded, stored_snapshot};
 
 /// The records as of the moment at which it was opened.
 pub struct Archive {
@@ -142,8 +142,8 @@ impl Archive {
     }
 
     fn snapshot(&self, sha256: &str) -> Result<Arc<Snapshot>, RunsError> {
-        let snapshot: Snapshot = self.parsed(&disk::snapshot_name(sha256))?;
-        if hex::encode(snapshot.sum().digest) == sha256 { Ok(Arc::new(snapshot)) } else { Err(self.damaged(sha256)) }
+        let snapshot = stored_snapshot::assemble(sha256, |digest| self.parsed(&disk::snapshot_name(digest)))?;
+        snapshot.map(Arc::new).ok_or_else(|| self.damaged(sha256))
     }
 
     fn parsed<T: serde::de::DeserializeOwned>(&self, name: &str) -> Result<T, RunsError> {

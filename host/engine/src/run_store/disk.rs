@@ -8,13 +8,14 @@ use std::io::{Read as _, Write};
 use std::path::Path;
 
 use barbless_domain::limits::{GuestLimits, RECORD_INPUT_BYTES};
-use barbless_domain::run::{InputOutline, RunRecord, SnapshotOutline, SnapshotState, Sum};
+use barbless_domain::run::{InputOutline, RunRecord, Snapshot, SnapshotOutline, SnapshotState, Sum};
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
 use redb::{ConcurrencyMode, ReadTransaction, ReadableTable, Table, TableDefinition, TableError};
 use serde::Serialize;
 
+use super::stored_snapshot::{CHAIN_CHANGES_MAX, StoredSnapshot};
 use super::{Circumstances, Inputs, RunsError, write_error};
 
 /// Name of the file.
@@ -23,14 +24,18 @@ pub(super) const FILE: &str = "runs.redb";
 const RUNS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("runs");
 /// The same key; the value is a JSON list of names of documents. Runs whose input is not kept have none.
 const INPUTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("inputs");
-/// Key: what kind of document, and its digest. The value is the document, compressed.
+/// Key: what kind of document, and its digest. The value is the document, compressed unless it begins with `{`.
 const DOCUMENTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("documents");
+/// Key: the name of a snapshot that is stored as changes. The value is the name of the one that they apply to.
+const PARENTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("parents");
 /// Prefix of the name of a document with limits. A run with the default limits has none.
 pub(super) const LIMITS: &str = "limits ";
 /// Prefix of the name of a document with requests and responses. A run without requests has none.
 pub(super) const EXCHANGES: &str = "exchanges ";
 /// Prefix of the name of a document with the options of `process-hooks`. A run with the defaults has none.
 pub(super) const PROCESS_OPTIONS: &str = "process-options ";
+/// A snapshot up to this size is not compressed: setting up the compressor would cost more than the run.
+const UNPACKED_BYTES: usize = 2048;
 /// Memory for pages of the file; the library takes 1 GiB unless told.
 const CACHE_BYTES: usize = 16 * 1024 * 1024;
 
@@ -70,6 +75,8 @@ pub(super) fn builder() -> redb::Builder {
 pub(super) struct Job {
     pub(super) record: Option<NewRecord>,
     pub(super) dropped: Vec<String>,
+    /// Asks for a commit, and is dropped after it.
+    pub(super) committed: Option<std::sync::mpsc::SyncSender<()>>,
 }
 
 /// A record to write.
@@ -104,14 +111,18 @@ struct Uses {
 
 #[derive(Debug, Default)]
 struct Use {
+    /// Inputs that name it, and snapshots that are stored as changes to it.
     inputs: usize,
     bytes: u64,
+    /// Of a snapshot: how many more changes may be stored on top of it.
+    changes_left: usize,
 }
 
 struct Tables<'txn> {
     runs: Table<'txn, &'static str, &'static [u8]>,
     inputs: Table<'txn, &'static str, &'static [u8]>,
     documents: Table<'txn, &'static str, &'static [u8]>,
+    parents: Table<'txn, &'static str, &'static [u8]>,
 }
 
 impl Disk {
@@ -125,8 +136,13 @@ impl Disk {
         Ok((Self { database, uses, most }, records))
     }
 
-    /// Writes several records at once.
-    pub(super) fn write(&mut self, jobs: &[Job]) -> Result<(), RunsError> {
+    #[cfg(test)]
+    pub(super) fn document_bytes(&self) -> u64 {
+        self.uses.bytes
+    }
+
+    /// Writes records as they come, and commits them together.
+    pub(super) fn write(&mut self, jobs: impl Iterator<Item = Job>) -> Result<(), RunsError> {
         let written = self.try_write(jobs);
         if written.is_err() {
             // What was counted is not what is there.
@@ -136,13 +152,14 @@ impl Disk {
         written
     }
 
-    fn try_write(&mut self, jobs: &[Job]) -> Result<(), RunsError> {
+    fn try_write(&mut self, jobs: impl Iterator<Item = Job>) -> Result<(), RunsError> {
         let write = self.database.begin_write().map_err(write_error)?;
         {
             let mut tables = Tables {
                 runs: write.open_table(RUNS).map_err(write_error)?,
                 inputs: write.open_table(INPUTS).map_err(write_error)?,
                 documents: write.open_table(DOCUMENTS).map_err(write_error)?,
+                parents: write.open_table(PARENTS).map_err(write_error)?,
             };
             for job in jobs {
                 if let Some(new) = &job.record {
@@ -153,8 +170,8 @@ impl Disk {
                     tables.runs.remove(key.as_str()).map_err(write_error)?;
                     self.uses.forget(&mut tables, key)?;
                 }
+                self.uses.make_room(&mut tables, self.most)?;
             }
-            self.uses.make_room(&mut tables, self.most)?;
         }
         write.commit().map_err(write_error)
     }
@@ -170,6 +187,11 @@ impl Uses {
                 uses.documents.entry(name).or_default().inputs += 1;
             }
             uses.inputs.insert((id_of(key.value()), key.value().to_owned()));
+        }
+        if let Some(parents) = table(read, PARENTS)? {
+            for entry in parents.iter()? {
+                uses.documents.entry(String::from_utf8_lossy(entry?.1.value()).into_owned()).or_default().inputs += 1;
+            }
         }
         if let Some(documents) = table(read, DOCUMENTS)? {
             for entry in documents.iter()? {
@@ -194,6 +216,8 @@ impl Uses {
         };
         let mut names = BTreeSet::new();
         let mut packed: Vec<(String, Vec<u8>)> = Vec::new();
+        // By the name of a new snapshot: its parent, and its `changes_left`.
+        let mut chains = BTreeMap::new();
         let mut add = |name: String, pack: &mut dyn FnMut() -> std::io::Result<Option<Vec<u8>>>| {
             let is_new = !self.documents.contains_key(&name) && !names.contains(&name);
             names.insert(name.clone());
@@ -218,7 +242,12 @@ impl Uses {
                 continue;
             };
             // Its bytes are counted already, apart from the punctuation.
-            add(snapshot_name(sha256), &mut || pack(|into| Ok(serde_json::to_writer(into, &**snapshot)?)).map(Some))?;
+            add(snapshot_name(sha256), &mut || {
+                let (stored, chain) = self.form_of(snapshot);
+                chains.insert(snapshot_name(sha256), chain);
+                let text = serde_json::to_vec(&stored)?;
+                if text.len() <= UNPACKED_BYTES { Ok(Some(text)) } else { pack(|into| into.write_all(&text)).map(Some) }
+            })?;
         }
         if let Some(component) = inputs.package.component(&inputs.component) {
             add(component_name(&new.component), &mut || pack(|into| into.write_all(component)).map(Some))?;
@@ -239,7 +268,12 @@ impl Uses {
         for (name, bytes) in packed {
             tables.documents.insert(name.as_str(), bytes.as_slice()).map_err(write_error)?;
             self.bytes += bytes.len() as u64;
-            self.documents.insert(name, Use { inputs: 0, bytes: bytes.len() as u64 });
+            let (parent, changes_left) = chains.remove(&name).unwrap_or_default();
+            if let Some(parent) = parent {
+                tables.parents.insert(name.as_str(), parent.as_bytes()).map_err(write_error)?;
+                self.documents.entry(parent).or_default().inputs += 1;
+            }
+            self.documents.insert(name, Use { inputs: 0, bytes: bytes.len() as u64, changes_left });
         }
         let list = serde_json::to_vec(&names).map_err(RunsError::Encode)?;
         tables.inputs.insert(new.key.as_str(), list.as_slice()).map_err(write_error)?;
@@ -250,19 +284,34 @@ impl Uses {
         Ok(())
     }
 
+    /// How a snapshot is stored, with its parent and its `changes_left`. A whole one is due after as many changes as it has
+    /// objects, so each change pays for one object.
+    fn form_of(&self, snapshot: &Snapshot) -> (StoredSnapshot, (Option<String>, usize)) {
+        let as_changes = snapshot.delta().and_then(|delta| {
+            let parent = snapshot_name(&delta.parent);
+            let left = self.documents.get(&parent)?.changes_left.checked_sub(delta.changes.len())?;
+            Some((StoredSnapshot::changes(delta), (Some(parent), left)))
+        });
+        as_changes
+            .unwrap_or_else(|| (StoredSnapshot::whole(snapshot), (None, snapshot.items.len().min(CHAIN_CHANGES_MAX))))
+    }
+
     /// Forgets what went into a run, and the documents that nothing else needs.
     fn forget(&mut self, tables: &mut Tables<'_>, key: &str) -> Result<(), RunsError> {
         self.inputs.remove(&(id_of(key), key.to_owned()));
         let Some(names) = tables.inputs.remove(key).map_err(write_error)?.map(|names| names_in(names.value())) else {
             return Ok(());
         };
-        for name in names {
+        let mut names = Vec::from_iter(names);
+        while let Some(name) = names.pop() {
             let Some(one) = self.documents.get_mut(&name) else { continue };
             one.inputs = one.inputs.saturating_sub(1);
             if one.inputs == 0 {
                 self.bytes = self.bytes.saturating_sub(one.bytes);
                 self.documents.remove(&name);
                 tables.documents.remove(name.as_str()).map_err(write_error)?;
+                let parent = tables.parents.remove(name.as_str()).map_err(write_error)?;
+                names.extend(parent.map(|it| String::from_utf8_lossy(it.value()).into_owned()));
             }
         }
         Ok(())
@@ -310,6 +359,9 @@ pub(super) fn name_with(read: &ReadTransaction, key: &str, prefix: &str) -> Resu
 pub(super) fn document(read: &ReadTransaction, name: &str) -> Result<Option<Vec<u8>>, redb::Error> {
     let Some(documents) = table(read, DOCUMENTS)? else { return Ok(None) };
     let Some(packed) = documents.get(name)? else { return Ok(None) };
+    if packed.value().starts_with(b"{") {
+        return Ok(Some(packed.value().to_vec()));
+    }
     // The punctuation of a snapshot is not counted when it is kept: an object is never without bytes of its own.
     let most = (2 * RECORD_INPUT_BYTES as u64).max(GuestLimits::default().component_bytes);
     let mut bytes = Vec::new();

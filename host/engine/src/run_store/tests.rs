@@ -260,6 +260,52 @@ fn a_document_of_many_runs_is_kept_once_and_goes_with_the_last() {
 }
 
 #[test]
+fn a_changing_snapshot_is_stored_as_its_changes_and_read_whole_after_a_restart() {
+    use barbless_domain::snapshot::{Projected, SnapshotStore};
+    let folder = tempfile::tempdir().unwrap();
+    let binding = json!({
+        "name": "pods", "apiVersion": "v1", "kind": "Pod", "filter": barbless_domain::hook::Projection::Whole,
+        "executeOnEvents": [], "executeOnSynchronization": true, "waitForSynchronization": true,
+    });
+    let mut store = SnapshotStore::new(&serde_json::from_value(binding).unwrap());
+    let object = |number: usize, version: usize| Projected {
+        namespace: "demo".into(),
+        name: number.to_string(),
+        projection: json!(component_digest(format!("{number} {version}").as_bytes())),
+        object: None,
+    };
+    store.replace((0..200).map(|number| object(number, 0)).collect());
+    let (mut log, mut runs) = (RunLog::open(folder.path()).unwrap(), Vec::new());
+    for step in 1..=RUN_RECORDS + 100 {
+        store.put(object(step * 7 % 230, step));
+        store.remove("demo", &(step * 13 % 2000).to_string());
+        let input = RunInput { snapshots: [("pods".to_owned(), store.view())].into(), ..input(0, "x") };
+        // Some runs leave no input, so the next delta lacks its parent.
+        let (record, inputs) = run(&input, b"\0asm");
+        runs.push((log.add(record, inputs.filter(|_| step % 250 != 0)).0, (step % 250 != 0).then_some(input)));
+        if step % 20 == 0 {
+            log.flush();
+        }
+        if step == 300 {
+            drop(log);
+            log = RunLog::open(folder.path()).unwrap();
+        }
+    }
+    drop(log);
+    let archive = Archive::open(folder.path()).unwrap();
+    for (record, input) in runs.iter().skip(100).step_by(7) {
+        assert_eq!(archive.input(record).unwrap(), *input, "run {}", record.id);
+    }
+    drop(archive);
+    let stored_bytes = || Disk::open(&folder.path().join(disk::FILE), u64::MAX).unwrap().0.document_bytes();
+    assert!((1..500_000).contains(&stored_bytes()), "500 whole snapshots have 4 MB, and these {}", stored_bytes());
+    let log = RunLog::open(folder.path()).unwrap();
+    (0..RUN_RECORDS).for_each(|_| log.add(record("demo.a"), None).1.unwrap());
+    drop(log);
+    assert_eq!(stored_bytes(), 0);
+}
+
+#[test]
 fn an_input_that_is_too_large_is_not_kept_and_its_record_is() {
     let folder = tempfile::tempdir().unwrap();
     let log = RunLog::open(folder.path()).unwrap();

@@ -27,6 +27,7 @@ pub(super) fn document(replica: &dyn Replica, ids: &[ApplicationId], run: Option
 /// Blocks while it reads the data folder.
 pub(super) fn read(replica: &dyn Replica, record: &RunRecord) -> Result<Recording, Report> {
     let not_kept = || Recording::not_kept(record.id);
+    replica.services().runs.flush();
     let archive = Archive::open(replica.data_dir().ok_or_else(not_kept)?);
     let recording = archive.and_then(|archive| Recording::read(&archive, record.clone()));
     recording.map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?.ok_or_else(not_kept)

@@ -80,7 +80,22 @@ fn a_burst_of_events_is_one_run_and_at_most_one_more() {
         world.send(Event::ObjectsChanged { hook: "a".into(), changes: vec![change] });
     }
     world.settle();
-    assert_eq!(world.take_log(), ["event a"]);
+    assert_eq!(world.take_log(), ["event a", "event a"]);
+}
+
+#[test]
+fn a_lone_change_runs_at_once_and_one_that_follows_it_waits_for_more() {
+    let mut world = installed();
+    for _ in 0..2 {
+        world.send(changed("a", "first"));
+        assert_eq!(world.take_log(), ["event a"]);
+        world.answer();
+        world.send(changed("a", "second"));
+        assert_eq!((world.flying.len(), world.app.wake()), (0, Some(world.now.after(limits::EVENT_DEBOUNCE))));
+        wait(&mut world);
+        world.answer();
+        assert_eq!(world.take_log(), ["event a"]);
+    }
 }
 
 #[test]
@@ -106,8 +121,6 @@ fn a_hook_that_always_changes_values_is_paced() {
 fn what_changes_during_a_run_is_one_more_run_that_knows_all_of_it() {
     let mut world = installed();
     world.send(changed("a", "first"));
-    assert!(world.flying.is_empty(), "changes are collected for a moment");
-    wait(&mut world);
     for number in 0..50 {
         world.send(changed("a", &format!("o{}", number % 5)));
     }
@@ -467,8 +480,9 @@ fn an_event_costs_as_much_as_there_are_tasks_and_not_its_square() {
         let _ = world.app.wake();
         super::super::hooks::LOOKS.with(std::cell::Cell::get)
     };
-    for number in 0..HOOKS {
+    for number in (0..HOOKS).chain(0..HOOKS) {
         looks(&mut world, changed(&format!("h{number:03}"), "o"));
+        world.answer();
     }
     // All of them wait for their moment, in one queue.
     let waiting = looks(&mut world, changed("h000", "another"));
@@ -516,6 +530,7 @@ fn a_trigger_lists_the_newest_thousand_changes() {
     for number in 0..=1_001 {
         world.send(changed("a", &number.to_string()));
     }
+    world.answer();
     wait(&mut world);
     let Some(Effect::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
         panic!("{:?}", world.flying)

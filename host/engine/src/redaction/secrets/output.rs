@@ -122,7 +122,7 @@ pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) 
     for (binding, state) in &input.snapshots {
         let SnapshotState::Ready(snapshot) = state else { continue };
         let secret = on_secrets(binding);
-        for item in &snapshot.items {
+        for item in if secret { &snapshot.items } else { snapshot.sensitive_items() } {
             search.item(item, secret);
             names.extend(secret.then_some(item.name.as_str()));
         }
@@ -192,11 +192,7 @@ impl Search<'_> {
     }
 
     fn item(&mut self, item: &SnapshotItem, of_secret: bool) {
-        let is_object = |value: &Value| value.get("kind").is_some() && value.get("metadata").is_some();
-        let whole = item.object.as_ref().or_else(|| Some(&item.projection).filter(|it| is_object(it)));
-        // Annotations can make any object secret. Most have none, and there may be many objects.
-        let says = |whole: &&Value| of_secret || whole.pointer("/metadata/annotations").is_some();
-        let places = whole.filter(says).map(places).unwrap_or_default();
+        let (whole, places) = secret_places(item, of_secret);
         if let Some(whole) = whole {
             places.iter().for_each(|place| place.read(whole, &mut |text| self.offer(text)));
         }
@@ -220,6 +216,20 @@ impl Search<'_> {
             _ => {}
         }
     }
+}
+
+/// The whole object of an item, if it has that, and the secret places in it.
+fn secret_places(item: &SnapshotItem, of_secret: bool) -> (Option<&Value>, Vec<Place>) {
+    let is_object = |value: &Value| value.get("kind").is_some() && value.get("metadata").is_some();
+    let whole = item.object.as_ref().or_else(|| Some(&item.projection).filter(|it| is_object(it)));
+    // Annotations can make any object secret. Most have none, and there may be many objects.
+    let says = |whole: &&Value| of_secret || whole.pointer("/metadata/annotations").is_some();
+    (whole, whole.filter(says).map(places).unwrap_or_default())
+}
+
+/// Whether [`told`] has to search an object of a binding that is not on Secrets.
+pub(crate) fn is_sensitive(item: &SnapshotItem) -> bool {
+    !secret_places(item, false).1.is_empty()
 }
 
 /// Whether a text stands in another, or its beginning does where that was cut.
