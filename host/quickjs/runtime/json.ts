@@ -8,7 +8,6 @@ export function parse(...parameters: Parameters<typeof parseNatively>): unknown 
   } catch (error) {
     // A reviver's own error has no frame of the parser.
     if (!(error instanceof SyntaxError) || !error.stack?.includes("<input>")) throw error;
-    // eslint-disable-next-line preserve-caught-error -- the cause quotes the text
     throw new SyntaxError(`JSON.parse: ${error.message.replace(/:? '.*/s, "")}`);
   }
 }

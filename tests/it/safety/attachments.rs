@@ -252,8 +252,11 @@ async fn an_approval_is_bound_to_the_text_that_it_showed() {
     stage.ready("web").await;
     desk.shows("history web --revision 1", &["# patches[0] changes data.team"]).await;
 
+    stage.change("web", json!({"patches": [team("c")]})).await;
+    let replaced = says(stage, "not approved").await["status"]["pendingApproval"]["id"].take();
     stage.change("web", json!({"patches": [team("b")]})).await;
-    says(stage, "not approved").await;
+    let is_other = |id: &Value| id.is_string() && *id != replaced;
+    stage.until("web", "with the new request", |it| is_other(&it["status"]["pendingApproval"]["id"])).await;
     assert_eq!(data(stage).await["team"], "a");
     approve().await;
     stage.shows("web", "team", json!("b")).await;

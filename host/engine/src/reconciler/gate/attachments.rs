@@ -34,8 +34,10 @@ pub(crate) async fn check(env: &Environment, package: &str, version: &str, all: 
     }
     let (repository, approvals) = approvals::all(&env.instance).await?;
     let request = AttachmentRequest { application: &env.id, repository, package, references: references(all) };
-    request.check(&approvals).map_err(|failure| {
+    request.check(&approvals).map_err(|mut failure| {
         let (id, version, attachments) = (request.id(), version.to_owned(), request.references.clone());
+        // An edit keeps the names. Without the ID the status would not change, and would keep the previous request.
+        failure.message += &format!(" (request {id})");
         let pending = PendingPermissions { id, version, permissions: Vec::new(), attachments };
         PendingDecision { failure, subject: PendingSubject::Permissions(pending) }.into()
     })
