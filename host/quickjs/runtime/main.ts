@@ -1,4 +1,4 @@
-/** The entry point of the runtime: installs the globals, and gives the Rust half the functions that it calls. */
+/** The entry point of the runtime, which runs at build time: installs the globals, and gives the Rust half its functions. */
 
 import { type Call, config, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
 import { logTrace, summaryOf } from "../../typescript/engine/trace.ts";
@@ -53,6 +53,8 @@ Object.assign(bridge, {
   check: (settings: string) => complete(settingsCall(settings)),
   run(request: HookRequest) {
     useSeedOfRun();
+    const timeOrigin = Date.now();
+    Object.assign(globalThis, { performance: { timeOrigin, now: () => Date.now() - timeOrigin } });
     return complete(hookCall(request));
   },
 });

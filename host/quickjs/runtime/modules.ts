@@ -25,9 +25,10 @@ export const builtIn: Record<string, object> = {
 
 const SUFFIXES = ["", ".ts", ".js", "/index.ts", "/index.js"];
 const PROJECT_REMEDY = "use a project with a package.json; see docs/authoring/typescript.md";
-const program = JSON.parse(native.decode(bridge.script.source(), true)?.split("\n", 1)[0] || '{"scripts": []}') as Program;
+let program: Program;
 
 export async function importScripts(): Promise<void> {
+  program = JSON.parse(native.decode(bridge.script.source(), true)?.split("\n", 1)[0] || '{"scripts": []}') as Program;
   for (const name of program.scripts) await import(name);
 }
 

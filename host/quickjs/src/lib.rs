@@ -1,13 +1,15 @@
 //! The interpreter of JavaScript and TypeScript hooks: QuickJS with the imports of the contract.
 //!
 //! The rest is TypeScript: `runtime/` loads the program, runs the event loop and provides the web APIs and the SDK.
-//! `build` bundles it. The host calls an instance once, so nothing is kept between calls, and nothing is freed.
+//! `build` bundles it, and saves the memory in which it has started. The host calls an instance once, so nothing is kept
+//! between calls, and nothing is freed.
 
 mod convert;
 mod imports;
 mod native;
 mod strip;
 
+use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rquickjs::allocator::RustAllocator;
@@ -44,6 +46,12 @@ const RUNTIME: &str = include_str!(env!("QUICKJS_RUNTIME"));
 const BRIDGE: &str = "barblessBridge";
 /// The clock is available only to runs.
 static IS_RUN: AtomicBool = AtomicBool::new(false);
+/// Reference counts free most objects. A search for cycles writes to every page of the saved memory, so a small run has none.
+const FIRST_COLLECTION_BYTES: usize = 2 << 20;
+
+thread_local! {
+    static CONTEXT: OnceCell<Context> = const { OnceCell::new() };
+}
 
 struct Interpreter;
 
@@ -66,25 +74,34 @@ impl check_settings::Guest for Interpreter {
     }
 }
 
-/// Starts the runtime and calls one of its functions.
-fn call<R: Wit>(function: &str, argument: impl Wit) -> R {
+/// Starts the runtime. `build` calls it, so it must use no import.
+#[unsafe(no_mangle)]
+extern "C" fn initialize() {
     std::panic::set_hook(Box::new(|panic| log::report_panic(&panic.to_string(), "")));
     let context = context().unwrap_or_else(|error| abort(&error.to_string()));
-    let result = context.with(|ctx| {
-        let run = || {
+    context.with(|ctx| {
+        let start = || {
             let bridge = Object::new(ctx.clone())?;
             imports::add_to(&bridge)?;
             bridge.set("native", native::functions(&ctx)?)?;
             ctx.globals().set(BRIDGE, bridge)?;
             let mut options = EvalOptions::default();
             options.filename = Some("barbless:runtime".to_owned());
-            ctx.eval_with_options::<(), _>(RUNTIME, options)?;
-            R::from_js(call_runtime(&ctx, function, (argument.into_js(&ctx)?,))?)
+            ctx.eval_with_options::<(), _>(RUNTIME, options)
         };
-        run().catch(&ctx).unwrap_or_else(|error| abort(&error.to_string()))
+        start().catch(&ctx).unwrap_or_else(|error| abort(&error.to_string()));
     });
-    std::mem::forget(context);
-    result
+    context.runtime().set_gc_threshold(FIRST_COLLECTION_BYTES);
+    CONTEXT.with(|it| drop(it.set(context)));
+}
+
+/// Calls a function of the runtime.
+fn call<R: Wit>(function: &str, argument: impl Wit) -> R {
+    let context = CONTEXT.with(|it| it.get().cloned()).unwrap_or_else(|| abort("the runtime has not been started"));
+    context.with(|ctx| {
+        let run = || R::from_js(call_runtime(&ctx, function, (argument.into_js(&ctx)?,))?);
+        run().catch(&ctx).unwrap_or_else(|error| abort(&error.to_string()))
+    })
 }
 
 fn context() -> Result<Context> {

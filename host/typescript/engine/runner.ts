@@ -55,10 +55,11 @@ export function config(): HookConfig[] {
 }
 
 export function hookCall(request: Request): Call<Response> {
-  const outputs: Outputs = { operations: [], values: [], metrics: [] };
+  const operations: string[] = [];
+  const outputs: Outputs = { addOperation: (text) => operations.push(text), values: [], metrics: [] };
   const succeeded = () => {
-    const [operations, values, metrics] = [outputs.operations, outputs.values, outputs.metrics].map((it) => JSON.stringify(it));
-    return { operations, values, configValues: "", metrics, review: "" };
+    const [values, metrics] = [outputs.values, outputs.metrics].map((it) => JSON.stringify(it));
+    return { operations: `[${operations.join()}]`, values, configValues: "", metrics, review: "" };
   };
   return {
     run: async () => hooks[request.hook].handler(contextOf(inputsOf(request), outputs)),

@@ -4,7 +4,11 @@ import { host } from "./host.ts";
 import type { ChangeEvent, Context, Labels, Patches, Release, Review } from "./index.ts";
 
 export type Tree = Record<string, unknown>;
-export type Outputs = Record<"operations" | "values" | "metrics", object[]>;
+
+export interface Outputs extends Record<"values" | "metrics", object[]> {
+  /** Gets JSON text, so that a later change of the object has no effect. */
+  addOperation(text: string): void;
+}
 
 export interface Inputs extends Pick<Context<unknown>, "binding" | "instance" | "settings"> {
   /** The run changes this object. */
@@ -53,8 +57,8 @@ function valuesOf(root: Tree, prefix: string, patches: object[]): Context<never>
 
 const DELETIONS = { Background: "DeleteInBackground", Foreground: "Delete", Orphan: "DeleteNonCascading" };
 
-function patchesOf(operations: object[]): Patches {
-  const add = (operation: string, ...parts: (object | undefined)[]) => void operations.push(copy(Object.assign({ operation }, ...parts)));
+function patchesOf(outputs: Outputs): Patches {
+  const add = (operation: string, ...parts: (object | undefined)[]) => outputs.addOperation(JSON.stringify(Object.assign({ operation }, ...parts)));
   return {
     create: (object) => add("Create", { object }),
     createIfNotExists: (object) => add("CreateIfNotExists", { object }),
@@ -119,9 +123,9 @@ export function contextOf(inputs: Inputs, outputs: Outputs): Context<never> {
       return inputs.release as never;
     },
     setOutput: (name, value) => values.set(`/barbless:output:${name}`, value),
-    notYet: (reason, delaySeconds = 5) => void outputs.operations.push({ operation: "NotYet", reason: textOf(reason), delaySeconds }),
+    notYet: (reason, delaySeconds = 5) => outputs.addOperation(JSON.stringify({ operation: "NotYet", reason: textOf(reason), delaySeconds })),
     review,
-    patches: patchesOf(outputs.operations),
+    patches: patchesOf(outputs),
     metrics: { add: measure("add"), set: measure("set"), observe: measure("observe"), expire },
     log: { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") },
   };

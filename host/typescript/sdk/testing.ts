@@ -116,9 +116,10 @@ function hostOf(input: TestInput<unknown>, namespace: string | undefined, result
  */
 export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): { ctx: Context<Settings>; result: TestResult } {
   const { binding = "", instance = { name: "test", namespace: "default" }, settings = {}, events = [] } = input;
-  const outputs: Outputs = { operations: [], values: [], metrics: [] };
+  const operations: object[] = [];
+  const outputs: Outputs = { addOperation: (text) => operations.push(JSON.parse(text) as object), values: [], metrics: [] };
   const values = structuredClone(input.values ?? {}) as Tree;
-  const result = { values, operations: outputs.operations, metrics: outputs.metrics, logs: [], requests: [] };
+  const result = { values, operations, metrics: outputs.metrics, logs: [], requests: [] };
   Object.assign(host, hostOf(input, instance.namespace, result));
   const snapshot = (name: string) => structuredClone(name === RENDERED ? input.rendered : input.snapshots?.[name]);
   const release = { action: "Install" as const, applied: false, previousVersion: null, previousSettings: null, ...input.release };

@@ -32,7 +32,7 @@ const actions = {
     await sleep(35);
     clearInterval(interval);
     await sleep(3_600_000);
-    return [order, Date.now() - start];
+    return [order, Date.now() - start, performance.now(), performance.timeOrigin === start];
   },
   async fetch() {
     const response = await fetch("https://api.example.com/old", { method: "POST", body: "x", signal: AbortSignal.timeout(500) });

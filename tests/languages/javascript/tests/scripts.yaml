@@ -40,7 +40,7 @@ cases:
   - name: timers fire in order without waiting
     hook: web
     settings: {action: timers}
-    expect: {values: {internal: {result: [[microtask, tick, tick, late, tick], 3600035]}}}
+    expect: {values: {internal: {result: [[microtask, tick, tick, late, tick], 3600035, 3600035, true]}}}
   - name: fetch follows a redirect
     hook: web
     settings: {action: fetch}
