@@ -9,7 +9,7 @@ pub(crate) mod run;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::HashMap, fmt, rc::Rc};
+use std::{collections::HashMap, fmt, sync::Arc};
 
 use bstr::ByteSlice as _;
 pub(crate) use fault::{Cause, ExecError, Fault};
@@ -36,12 +36,12 @@ pub(crate) fn without_no_value(text: &[u8]) -> ByteString {
 /// The named templates that can call each other.
 #[derive(Clone, Default)]
 pub(crate) struct Templates {
-    by_name: HashMap<Rc<str>, Rc<Tree>>,
+    by_name: HashMap<Arc<str>, Arc<Tree>>,
 }
 
 impl Templates {
     /// Adds or replaces, but an empty definition replaces nothing.
-    pub(crate) fn add(&mut self, tree: Rc<Tree>) {
+    pub(crate) fn add(&mut self, tree: Arc<Tree>) {
         if tree.is_empty() && self.by_name.contains_key(&tree.name) {
             return;
         }

@@ -74,6 +74,10 @@ pub struct ReleaseRender {
 /// # Errors
 /// As [`render`](crate::render()). The limits apply to each evaluation of the templates, and the deadline to all together.
 pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState) -> Result<ReleaseRender, Error> {
+    render::with_stack(&input.limits, || render_and_assign(input, options, state))
+}
+
+fn render_and_assign(input: &Input<'_>, options: &Options, state: &ReleaseState) -> Result<ReleaseRender, Error> {
     let namespace = &input.release.namespace;
     let cluster = CachedLookup::new(input.lookup, namespace);
     let lookup = MaskedLookup::new(&cluster, state, &state.lookup_mask);

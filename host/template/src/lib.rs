@@ -9,6 +9,7 @@
 
 #![allow(clippy::mutable_key_type, reason = "the cache in `ByteString` affects neither its order nor its hash")]
 
+mod cache;
 mod chart;
 mod error;
 mod exec;

@@ -9,8 +9,9 @@ mod number;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::HashMap, rc::Rc};
+use std::{collections::HashMap, sync::Arc};
 
+use crate::cache::ParseCache;
 use ast::{Branch, Command, Expr, Node, Pipe, Tree};
 use lexer::{Kind, Token};
 
@@ -34,19 +35,44 @@ const VARS_MAX: usize = 1000;
 
 type Parsed<T> = Result<T, ParseError>;
 
+/// The trees of a file, by its path, its text and the bound on nesting.
+static TREES: ParseCache<(Arc<str>, ByteString, usize), Vec<Arc<Tree>>, 16> = ParseCache::new();
+/// Memory that the tree takes for one token, at most.
+const TOKEN_BYTES: usize = 128;
+
+/// Like [`parse`] with the functions of Helm, for a file that other renders may have parsed.
+pub(crate) fn parse_file(file: &Arc<str>, text: &ByteString, nesting: usize) -> Parsed<Vec<Arc<Tree>>> {
+    let trees = TREES.get_or_make((file.clone(), text.clone(), nesting), |_| {
+        let tokens = lexer::lex(text);
+        let bytes = file.len() + 2 * (text.len() + text.view_size()) + tokens.len() * TOKEN_BYTES;
+        parse_tokens(file, text, tokens, nesting, &crate::funcs::exists).map(|trees| (trees, bytes))
+    });
+    trees.map(Arc::unwrap_or_clone)
+}
+
 /// Parses a file. The first tree is the file itself; the others are its definitions.
 ///
 /// `nesting` bounds blocks and parentheses inside each other; `is_function` says which names can be called.
 pub(crate) fn parse(
-    file: &Rc<str>,
+    file: &Arc<str>,
     text: &ByteString,
     nesting: usize,
     is_function: &dyn Fn(&str) -> bool,
-) -> Parsed<Vec<Rc<Tree>>> {
+) -> Parsed<Vec<Arc<Tree>>> {
+    parse_tokens(file, text, lexer::lex(text), nesting, is_function)
+}
+
+fn parse_tokens(
+    file: &Arc<str>,
+    text: &ByteString,
+    tokens: Vec<Token<'_>>,
+    nesting: usize,
+    is_function: &dyn Fn(&str) -> bool,
+) -> Parsed<Vec<Arc<Tree>>> {
     let mut parser = Parser {
         file: file.clone(),
         text: text.clone(),
-        tokens: lexer::lex(text),
+        tokens,
         at: 0,
         vars: vec!["$".into()],
         range_depth: 0,
@@ -93,19 +119,19 @@ enum Item {
 }
 
 struct Parser<'a> {
-    file: Rc<str>,
+    file: Arc<str>,
     text: ByteString,
     tokens: Vec<Token<'a>>,
     at: usize,
-    vars: Vec<Rc<str>>,
+    vars: Vec<Arc<str>>,
     range_depth: usize,
     action_line: usize,
     nesting: usize,
     nesting_max: usize,
     is_function: &'a dyn Fn(&str) -> bool,
-    trees: Vec<Rc<Tree>>,
+    trees: Vec<Arc<Tree>>,
     /// Where in `trees` a name is.
-    names: HashMap<Rc<str>, usize>,
+    names: HashMap<Arc<str>, usize>,
 }
 
 impl<'a> Parser<'a> {
@@ -177,15 +203,15 @@ impl<'a> Parser<'a> {
         self.nesting -= 1;
     }
 
-    fn add(&mut self, name: Rc<str>, root: Vec<Node>) -> Parsed<()> {
+    fn add(&mut self, name: Arc<str>, root: Vec<Node>) -> Parsed<()> {
         let tree = Tree { name, file: self.file.clone(), text: self.text.clone(), root: root.into() };
         let place = self.names.get(&tree.name).copied();
         match place.and_then(|place| self.trees.get_mut(place)) {
             None => {
                 self.names.insert(tree.name.clone(), self.trees.len());
-                self.trees.push(Rc::new(tree));
+                self.trees.push(Arc::new(tree));
             }
-            Some(old) if old.is_empty() => *old = Rc::new(tree),
+            Some(old) if old.is_empty() => *old = Arc::new(tree),
             Some(_) if tree.is_empty() => {}
             Some(_) => {
                 let name = crate::gofmt::quote(&tree.name);
@@ -203,7 +229,7 @@ impl<'a> Parser<'a> {
     }
 
     /// The body of a `define` or `block`, up to its `end`; it sees none of the outer variables.
-    fn body(&mut self, name: Rc<str>, context: &str) -> Parsed<()> {
+    fn body(&mut self, name: Arc<str>, context: &str) -> Parsed<()> {
         let vars = std::mem::replace(&mut self.vars, vec!["$".into()]);
         let range_depth = std::mem::take(&mut self.range_depth);
         let (list, end) = self.item_list()?;
@@ -310,9 +336,9 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn template_name(&self, token: &Token<'_>, context: &str) -> Parsed<Rc<str>> {
+    fn template_name(&self, token: &Token<'_>, context: &str) -> Parsed<Arc<str>> {
         match token.kind {
-            Kind::Str | Kind::RawString => Ok(Rc::from(&*self.unquote(token)?)),
+            Kind::Str | Kind::RawString => Ok(Arc::from(&*self.unquote(token)?)),
             _ => Err(self.unexpected(token, context)),
         }
     }
@@ -403,7 +429,7 @@ impl<'a> Parser<'a> {
     fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Parsed<()> {
         while self.peek_non_space().kind == Kind::Variable {
             let mark = self.at;
-            let name: Rc<str> = self.next().text.into();
+            let name: Arc<str> = self.next().text.into();
             if self.vars.len() > VARS_MAX {
                 let mut error = self.error(format!("more than {VARS_MAX} variables in one scope"));
                 error.too_deep = true;
@@ -468,7 +494,7 @@ impl<'a> Parser<'a> {
             return Ok(Some(node));
         }
         let pos = self.peek().pos;
-        let mut field: Vec<Rc<str>> = Vec::new();
+        let mut field: Vec<Arc<str>> = Vec::new();
         while self.peek().kind == Kind::Field {
             field.push(self.next().text[1..].into());
         }

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     rc::Rc,
+    sync::Arc,
 };
 
 use serde_json::{Map as JsonMap, Value as Json};
@@ -321,14 +322,15 @@ pub(crate) fn render_tracked(
     options: &Options,
     tracker: Option<&mut Tracker>,
 ) -> Result<Rendered, Error> {
-    // Evaluation recurses once per nested template or block. It gets a stack of its own, sized for the depth that the
-    // limits allow, so that neither a small thread nor a debug build can overflow.
-    stacker::grow(stack_bytes(&input.limits), || render_here(input, options, tracker))
+    with_stack(&input.limits, || render_here(input, options, tracker))
 }
 
-fn stack_bytes(limits: &Limits) -> usize {
+/// Evaluation recurses once per nested template or block. It gets a stack of its own, sized for the depth that the limits
+/// allow, so that neither a small thread nor a debug build can overflow. A call inside another uses the same stack.
+pub(crate) fn with_stack<T>(limits: &Limits, work: impl FnOnce() -> T) -> T {
     let levels = limits.depth.min(exec::DEPTH_MAX) as usize + limits.nesting.min(parse::NESTING_MAX) * 4 + 1_000;
-    (levels * STACK_PER_LEVEL).next_multiple_of(1 << 20)
+    let bytes = (levels * STACK_PER_LEVEL).next_multiple_of(1 << 20);
+    stacker::maybe_grow(bytes, bytes + (1 << 20), work)
 }
 
 /// Measured in a debug build, with room to spare; pages that are not touched cost nothing.
@@ -339,7 +341,7 @@ const STACK_PER_LEVEL: usize = 16 << 10;
 /// # Errors
 /// As [`render`], but for the manifests.
 pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
-    stacker::grow(stack_bytes(&input.limits), || {
+    with_stack(&input.limits, || {
         let plan = plan(input, &Options::default(), &mut Vec::new())?;
         evaluate(&mut new_run(input, &Options::default()), &plan.templates).map(|outputs| as_text(&outputs))
     })
@@ -350,7 +352,7 @@ pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
 /// # Errors
 /// The chart is invalid, or the values violate a schema.
 pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
-    stacker::grow(stack_bytes(&input.limits), || plan(input, &Options::default(), &mut Vec::new()).map(drop))
+    with_stack(&input.limits, || plan(input, &Options::default(), &mut Vec::new()).map(drop))
 }
 
 /// Internal. The defaults of a chart and of the subcharts that the values enable.
@@ -359,7 +361,7 @@ pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
 /// The chart is invalid.
 #[doc(hidden)]
 pub fn default_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
-    stacker::grow(stack_bytes(&input.limits), || chart::defaults(input))
+    with_stack(&input.limits, || chart::defaults(input))
 }
 
 fn plan(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> Result<Plan, Error> {
@@ -449,7 +451,7 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
     let mut set = Templates::default();
     let mut own = HashMap::new();
     // Every subchart vendors its own copy of a library chart; each text is parsed once.
-    let mut parsed: BTreeMap<&[u8], Vec<Rc<parse::ast::Tree>>> = BTreeMap::new();
+    let mut parsed: BTreeMap<&[u8], Vec<Arc<parse::ast::Tree>>> = BTreeMap::new();
     for template in &order {
         if template.text.len() > limits.template_bytes {
             return Err(Error::limit(&template.path, Limit::TemplateSize));
@@ -457,10 +459,10 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
         if (run.deadline)() {
             return Err(Error::limit(&template.path, Limit::Deadline));
         }
-        let file: Rc<str> = template.path.as_str().into();
+        let file: Arc<str> = template.path.as_str().into();
         let trees = match parsed.get(template.text.as_bytes()) {
-            Some(trees) => trees.iter().map(|tree| Rc::new(tree.in_file(&file))).collect(),
-            None => parse::parse(&file, &template.text, limits.nesting, &funcs::exists)
+            Some(trees) => trees.iter().map(|tree| Arc::new(tree.in_file(&file))).collect(),
+            None => parse::parse_file(&file, &template.text, limits.nesting)
                 .map_err(|error| Error::parse(&template.path, &template.text, &error))?,
         };
         if is_partial(&template.path) {

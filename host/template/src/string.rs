@@ -2,12 +2,11 @@
 
 use std::{
     borrow::Borrow,
-    cell::OnceCell,
     cmp::Ordering,
     fmt,
     hash::{Hash, Hasher},
     ops::{Deref, Range},
-    rc::Rc,
+    sync::{Arc, OnceLock},
 };
 
 /// A string of a template. Length, equality and order are those of its bytes.
@@ -19,14 +18,14 @@ pub(crate) struct ByteString(Repr);
 
 #[derive(Clone)]
 enum Repr {
-    Utf8(Rc<str>),
-    Binary(Rc<Binary>),
+    Utf8(Arc<str>),
+    Binary(Arc<Binary>),
 }
 
 struct Binary {
     bytes: Box<[u8]>,
     /// The character view, and the offsets in it that stand for invalid bytes.
-    decoded: OnceCell<(String, Vec<u32>)>,
+    decoded: OnceLock<(String, Vec<u32>)>,
 }
 
 impl Binary {
@@ -139,7 +138,7 @@ impl From<&[u8]> for ByteString {
     fn from(bytes: &[u8]) -> Self {
         match str::from_utf8(bytes) {
             Ok(text) => text.into(),
-            Err(_) => Self(Repr::Binary(Rc::new(Binary { bytes: bytes.into(), decoded: OnceCell::new() }))),
+            Err(_) => Self(Repr::Binary(Arc::new(Binary { bytes: bytes.into(), decoded: OnceLock::new() }))),
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Files to charts.
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use barbless_yaml::decode_lossy;
 use serde_json::{Map, Value as Json};
 
 use super::{Chart, Dependency, Metadata, archive, ignore::IgnoreRules};
 use crate::{
+    cache::{self, ParseCache},
     error::{Error, Kind},
     funcs::semver::Version,
     limits::{Limit, Limits},
@@ -23,6 +24,29 @@ const V1_FILES: &[&str] = &["requirements.yaml", "requirements.lock"];
 
 /// File contents by path below a chart.
 type ChartFiles<'f> = BTreeMap<&'f str, &'f [u8]>;
+
+/// The defaults of a chart, by the text of `values.yaml` and the bound on its nodes.
+static VALUES: ParseCache<(String, usize), Json, 8> = ParseCache::new();
+/// The files of a packed subchart, by its bytes and the bound on their number.
+static ARCHIVES: ParseCache<(Vec<u8>, usize), BTreeMap<String, Vec<u8>>, 4> = ParseCache::new();
+
+fn cached_values(path: &str, text: String, limits: &Limits) -> Result<Map<String, Json>, Error> {
+    let values = VALUES.get_or_make((text, limits.document_nodes), |(text, _)| {
+        let values = Json::Object(read_values(path, text, limits)?);
+        let bytes = text.len() + cache::bytes_of(&values);
+        Ok::<_, Error>((values, bytes))
+    })?;
+    Ok(values.as_object().cloned().unwrap_or_default())
+}
+
+fn cached_archive(content: &[u8], limits: &Limits) -> Result<Arc<BTreeMap<String, Vec<u8>>>, String> {
+    ARCHIVES.get_or_make((content.to_vec(), limits.templates), |_| {
+        let files = archive::unpack(content, limits)?;
+        let bytes: usize =
+            files.iter().map(|(path, it)| 2 * size_of::<(String, Vec<u8>)>() + path.len() + it.capacity()).sum();
+        Ok((files, content.len() + bytes))
+    })
+}
 
 pub(crate) fn is_crd(path: &str) -> bool {
     path.starts_with("crds/") && (path.ends_with(".yaml") || path.ends_with(".yml") || path.ends_with(".json"))
@@ -95,7 +119,7 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
         declare(&mut metadata, required.get("dependencies"), &at("requirements.yaml"))?;
     }
     let values = match text("values.yaml") {
-        Some(text) => read_values(&at("values.yaml"), &text, limits)?,
+        Some(text) => cached_values(&at("values.yaml"), text.into_owned(), limits)?,
         None => Map::new(),
     };
     let mut chart = Chart {
@@ -126,7 +150,7 @@ fn subcharts(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize
         if let Some((folder, inner)) = rest.split_once('/') {
             below.entry(folder).or_default().insert(inner, content);
         } else if rest.ends_with(".tgz") {
-            let unpacked = archive::unpack(content, limits).map_err(|e| Error::chart(&format!("{prefix}{path}"), e))?;
+            let unpacked = cached_archive(content, limits).map_err(|e| Error::chart(&format!("{prefix}{path}"), e))?;
             archives.push((rest, unpacked));
         }
     }

@@ -14,6 +14,7 @@ use serde_json::{Map, Value as Json};
 
 use super::Chart;
 use crate::{
+    cache::{self, ParseCache},
     error::{Error, Kind},
     limits::{Limit, Limits},
 };
@@ -22,6 +23,9 @@ use crate::{
 const FILE: &str = "file:///values.schema.json";
 /// Violations of one schema that are told; whoever has more has the same one many times.
 const VIOLATIONS_MAX: usize = 1_000;
+
+/// Well-formed schemas, by their text. They are not kept compiled, since nothing tells how much memory that takes.
+static SCHEMAS: ParseCache<String, (Json, Draft), 4> = ParseCache::new();
 
 /// What is wrong, in Helm's words and in words that hold nothing of the values.
 #[derive(Default)]
@@ -117,11 +121,16 @@ fn check_one(text: &str, values: &Json, limits: &Limits, checks_left: &mut u64) 
     if text.trim().is_empty() {
         return Err(Failure::schema("EOF".into()));
     }
-    let mut schema = crate::json::decode(text).map_err(Failure::schema)?;
-    let (draft, name) = draft(&mut schema);
-    well_formed(&schema, draft, name)?;
-    cost::localize(&mut schema);
-    let checks = cost::count(&schema, draft, values, *checks_left).map_err(|problem| match problem {
+    let read = SCHEMAS.get_or_make(text.to_owned(), |text| {
+        let mut schema = crate::json::decode(text).map_err(Failure::schema)?;
+        let (draft, name) = draft(&mut schema);
+        well_formed(&schema, draft, name)?;
+        cost::localize(&mut schema);
+        let bytes = text.len() + cache::bytes_of(&schema);
+        Ok(((schema, draft), bytes))
+    })?;
+    let (schema, draft) = (&read.0, read.1);
+    let checks = cost::count(schema, draft, values, *checks_left).map_err(|problem| match problem {
         cost::Problem::TooMuch => Failure::Limit(Limit::Schema),
         cost::Problem::Schema(text) => Failure::schema(text),
     })?;
@@ -132,15 +141,15 @@ fn check_one(text: &str, values: &Json, limits: &Limits, checks_left: &mut u64) 
         .should_validate_formats(asserts_formats(draft))
         .should_ignore_unknown_formats(true)
         .with_pattern_options(PatternOptions::regex().size_limit(limits.regex_bytes).dfa_size_limit(limits.regex_bytes))
-        .build(&schema)
+        .build(schema)
         .map_err(|error| Failure::schema(format!("at '{}': {error}", error.instance_path())))?;
     let errors: Vec<_> = validator.iter_errors(values).take(VIOLATIONS_MAX).collect();
     if errors.is_empty() {
         return Ok(());
     }
     let mut told = Told::default();
-    words::tell(&schema, &errors, true, &mut told.helm);
-    words::tell(&schema, &errors, false, &mut told.ours);
+    words::tell(schema, &errors, true, &mut told.helm);
+    words::tell(schema, &errors, false, &mut told.ours);
     told.helm.push('\n');
     Err(Failure::Told(told))
 }

@@ -1,6 +1,6 @@
 //! Calls: fields and methods of values, functions, and what their arguments must be.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::{At, Call, Cause, Exec, Fault, Function, Operand, State, funcs, gofmt};
 use crate::{
@@ -56,7 +56,7 @@ impl<'t> State<'_, 't, '_> {
         dot: &Operand,
         mut receiver: Operand,
         at: At<'t>,
-        ident: &'t [Rc<str>],
+        ident: &'t [Arc<str>],
         args: &'t [Expr],
         last: Option<Operand>,
     ) -> Exec<Operand> {

@@ -1,6 +1,6 @@
 //! What goes wrong inside an evaluation, as a chain that can be printed as Go and as Helm print it.
 
-use std::{fmt, rc::Rc};
+use std::{fmt, sync::Arc};
 
 use crate::{gofmt, limits::Limit, parse::ast::Tree};
 
@@ -55,8 +55,8 @@ pub(crate) enum Cause {
 /// A failure at a place in a template.
 #[derive(Debug)]
 pub(crate) struct ExecError {
-    pub(crate) template: Rc<str>,
-    pub(crate) file: Rc<str>,
+    pub(crate) template: Arc<str>,
+    pub(crate) file: Arc<str>,
     pub(crate) line: usize,
     /// From 0, in bytes.
     pub(crate) column: usize,

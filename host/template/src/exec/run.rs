@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     rc::{Rc, Weak},
+    sync::Arc,
 };
 
 use rand_chacha::{ChaCha12Rng, rand_core::SeedableRng};
@@ -44,7 +45,7 @@ pub(crate) struct Run<'r> {
     pub(crate) rng: ChaCha12Rng,
     pub(crate) tracker: Option<&'r mut Tracker>,
     /// Nested `include`s by name; Helm allows a thousand.
-    pub(crate) included: HashMap<Rc<str>, u32>,
+    pub(crate) included: HashMap<Arc<str>, u32>,
     /// Shared, because a clone of a `Regex` starts with an empty search cache.
     pub(crate) regexes: HashMap<String, Rc<Regex>>,
     steps: Steps,

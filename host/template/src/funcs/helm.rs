@@ -1,6 +1,6 @@
 //! The functions that Helm adds: templates in templates, required values, the cluster.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::{Answer, Call, Entry, any, s, string};
 use crate::{
@@ -67,7 +67,7 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     if !text.contains("{{") {
         return call.output(exec::without_no_value(text.as_bytes()));
     }
-    let name: Rc<str> = "gotpl".into();
+    let name: Arc<str> = "gotpl".into();
     let trees = match parse::parse(&name, &text, call.run.limits.nesting, &super::exists) {
         Ok(trees) => trees,
         Err(error) if error.too_deep => return Err(Limit::Nesting.into()),

@@ -1,6 +1,6 @@
 //! Call paths. They use the text around a call and the names of loop items, so that they survive most edits of a template.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use bstr::ByteSlice as _;
 use sha2::{Digest as _, Sha256};
@@ -13,7 +13,7 @@ const TRAITS_MAX: usize = 16;
 /// One step on the way to a call.
 pub(crate) enum Frame {
     /// A position in a template.
-    Call { template: Rc<str>, text: ByteString, position: usize },
+    Call { template: Arc<str>, text: ByteString, position: usize },
     /// An iteration of `range`.
     Loop { key: Value, item: Value },
 }

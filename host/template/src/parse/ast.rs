@@ -1,22 +1,22 @@
 //! The tree of a template. Every node prints itself as Go prints it, since error messages quote nodes.
 
-use std::{fmt, rc::Rc};
+use std::{fmt, sync::Arc};
 
 use crate::string::ByteString;
 
 /// One named template: a file, or a `define`/`block` in it.
 pub(crate) struct Tree {
-    pub(crate) name: Rc<str>,
+    pub(crate) name: Arc<str>,
     /// The file it was written in.
-    pub(crate) file: Rc<str>,
+    pub(crate) file: Arc<str>,
     /// The whole text of that file.
     pub(crate) text: ByteString,
-    pub(crate) root: Rc<[Node]>,
+    pub(crate) root: Arc<[Node]>,
 }
 
 impl Tree {
     /// The same tree as part of another file with the same text.
-    pub(crate) fn in_file(&self, file: &Rc<str>) -> Self {
+    pub(crate) fn in_file(&self, file: &Arc<str>) -> Self {
         let name = if self.name == self.file { file } else { &self.name };
         Self { name: name.clone(), file: file.clone(), text: self.text.clone(), root: self.root.clone() }
     }
@@ -48,7 +48,7 @@ pub(crate) enum Node {
     If(Branch),
     With(Branch),
     Range(Branch),
-    Template { pos: usize, name: Rc<str>, pipe: Option<Pipe> },
+    Template { pos: usize, name: Arc<str>, pipe: Option<Pipe> },
     Break { pos: usize },
     Continue { pos: usize },
 }
@@ -64,7 +64,7 @@ pub(crate) struct Pipe {
     pub(crate) pos: usize,
     pub(crate) is_assign: bool,
     /// Names with their `$`.
-    pub(crate) decl: Vec<Rc<str>>,
+    pub(crate) decl: Vec<Arc<str>>,
     pub(crate) cmds: Vec<Command>,
 }
 
@@ -93,21 +93,21 @@ pub(crate) enum Expr {
     },
     Field {
         pos: usize,
-        ident: Vec<Rc<str>>,
+        ident: Vec<Arc<str>>,
     },
     /// The first name has its `$`.
     Variable {
         pos: usize,
-        ident: Vec<Rc<str>>,
+        ident: Vec<Arc<str>>,
     },
     Function {
         pos: usize,
-        name: Rc<str>,
+        name: Arc<str>,
     },
     Chain {
         pos: usize,
         node: Box<Self>,
-        field: Vec<Rc<str>>,
+        field: Vec<Arc<str>>,
     },
     Pipe(Pipe),
 }
