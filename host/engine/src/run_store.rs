@@ -20,10 +20,12 @@ use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
 
 use disk::{Disk, Job, NewRecord};
+use packed::PackedRecord;
 use rings::{Kept, Ring, State};
 
 mod archive;
 mod disk;
+mod packed;
 mod recording;
 mod rings;
 pub mod shown;
@@ -245,9 +247,9 @@ impl RunLog {
             let (disk, records) = Disk::open(path, documents_bytes).map_err(|error| failed(&shown, error))?;
             let mut state = State::default();
             let mut dropped = Vec::new();
-            for (record, bytes) in records {
+            for (mut record, bytes) in records {
                 state.last_id = state.last_id.max(record.id);
-                dropped.extend(state.keep(Kept { record: Arc::new(record), input: None, bytes }));
+                dropped.extend(state.keep(Kept { record: PackedRecord::of(&mut record), input: None, bytes }));
             }
             let log = Self { state: Arc::new(Mutex::new(state)), disk: Some(Arc::new(Writer::start(disk)?)) };
             // An earlier process may have been too far behind to drop them.
@@ -283,6 +285,7 @@ impl RunLog {
         circumstances: Circumstances,
     ) -> (Arc<RunRecord>, Result<(), RunsError>) {
         record.id = self.state().next_id();
+        let packed = PackedRecord::of(&mut record);
         let record = Arc::new(record);
         let text = match serde_json::to_vec(&*record) {
             Ok(text) => text,
@@ -290,7 +293,7 @@ impl RunLog {
         };
         // Its input has objects of others, and the disk is not to fall behind because of it.
         if record.is_of_webhook() {
-            let dropped = self.state().keep(Kept { record: Arc::clone(&record), input: None, bytes: text.len() });
+            let dropped = self.state().keep(Kept { record: packed, input: None, bytes: text.len() });
             self.drop_on_disk(&dropped);
             return (record, Ok(()));
         }
@@ -301,7 +304,7 @@ impl RunLog {
             _ => None,
         };
         let (input, input_bytes) = small.map_or((None, 0), |(input, bytes)| (Some(input), bytes));
-        let kept = Kept { record: Arc::clone(&record), input, bytes: text.len() + input_bytes };
+        let kept = Kept { record: packed, input, bytes: text.len() + input_bytes };
         let dropped = self.state().keep(kept);
         let new = NewRecord {
             key: disk::key(&record.application, record.id),
@@ -326,7 +329,7 @@ impl RunLog {
     pub fn retire_all_but(&self, there: &BTreeSet<String>) {
         let mut state = self.state();
         // Those whose last run is longest ago go first.
-        let last = |ring: &Ring| ring.records.back().map_or(0, |kept| kept.record.id);
+        let last = |ring: &Ring| ring.records.back().map_or(0, |kept| kept.record.summary.id);
         let mut gone: Vec<(u64, String)> = state
             .rings
             .iter()
@@ -366,25 +369,33 @@ impl RunLog {
     /// The records of an application, oldest first.
     #[must_use]
     pub fn of(&self, application: &str) -> Vec<Arc<RunRecord>> {
-        let state = self.state();
-        state
-            .rings
-            .get(application)
-            .into_iter()
-            .flat_map(|ring| &ring.records)
-            .map(|kept| Arc::clone(&kept.record))
-            .collect()
+        self.last(application, usize::MAX, |_| true).iter().map(PackedRecord::whole).collect()
     }
 
     /// The last so many of them, without those of webhooks.
     #[must_use]
     pub fn latest(&self, application: &str, count: usize) -> Vec<Arc<RunRecord>> {
+        self.last(application, count, |it| !it.is_of_webhook()).iter().map(PackedRecord::whole).collect()
+    }
+
+    /// Internal. The last records that match, without the objects, patches and values that their runs wrote.
+    #[doc(hidden)]
+    pub fn summaries(
+        &self,
+        application: &str,
+        count: usize,
+        matches: impl Fn(&RunRecord) -> bool,
+    ) -> Vec<Arc<RunRecord>> {
+        self.last(application, count, matches).into_iter().map(|it| it.summary).collect()
+    }
+
+    fn last(&self, application: &str, count: usize, matches: impl Fn(&RunRecord) -> bool) -> Vec<PackedRecord> {
         let state = self.state();
         let Some(records) = state.rings.get(application).map(|ring| &ring.records) else { return Vec::new() };
-        let newest = records.iter().rev().map(|kept| &kept.record).filter(|it| !it.is_of_webhook());
-        let mut latest = Vec::from_iter(newest.take(count).cloned());
-        latest.reverse();
-        latest
+        let newest = records.iter().rev().map(|kept| &kept.record).filter(|it| matches(&it.summary));
+        let mut last = Vec::from_iter(newest.take(count).cloned());
+        last.reverse();
+        last
     }
 
     /// What went into a run, if it is in memory: that is where there is no disk, and while it is small.
@@ -392,7 +403,7 @@ impl RunLog {
     pub fn input(&self, record: &RunRecord) -> Option<Arc<RunInput>> {
         let state = self.state();
         let ring = state.rings.get(&record.application)?;
-        ring.records.iter().find(|kept| kept.record.id == record.id)?.input.clone()
+        ring.records.iter().find(|kept| kept.record.summary.id == record.id)?.input.clone()
     }
 
     /// Number of runs that were recorded for an application and are still kept.

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use barbless_domain::limits::{RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_domain::run::{RunInput, RunRecord};
 
+use super::packed::PackedRecord;
+
 /// Bytes of the records of one application, as JSON text: a few of the largest records, or all of ordinary ones.
 pub(super) const RING_BYTES: usize = 32 * 1024 * 1024;
 /// Bytes of the records of all applications; beyond that the oldest of those that have most goes (within a factor of
@@ -39,7 +41,7 @@ pub(super) struct Ring {
 
 #[derive(Debug)]
 pub(super) struct Kept {
-    pub(super) record: Arc<RunRecord>,
+    pub(super) record: PackedRecord,
     /// Where there is no disk, and it is small.
     pub(super) input: Option<Arc<RunInput>>,
     pub(super) bytes: usize,
@@ -47,7 +49,7 @@ pub(super) struct Kept {
 
 impl Ring {
     fn rank(&self) -> Option<Rank> {
-        let oldest = &self.records.front()?.record;
+        let oldest = &self.records.front()?.record.summary;
         Some((Reverse(self.bytes.checked_ilog2()), oldest.id, oldest.application.clone()))
     }
 
@@ -86,20 +88,20 @@ impl State {
 
     /// Keeps a record of so many bytes; says which had to go for it.
     pub(super) fn keep(&mut self, kept: Kept) -> Vec<(String, u64)> {
-        let (application, id, bytes) = (kept.record.application.clone(), kept.record.id, kept.bytes);
+        let (application, id, bytes) = (kept.record.summary.application.clone(), kept.record.summary.id, kept.bytes);
         // Webhook runs come by the thousand. They are counted apart, and so are those among them that failed.
         let class_of = |record: &RunRecord| record.is_of_webhook().then(|| record.end.is_ok());
-        let class = class_of(&kept.record);
+        let class = class_of(&kept.record.summary);
         self.retired.retain(|it| *it != application);
         let ring = self.rings.entry(application.clone()).or_default();
         // Two runs that end at once may come here in another order than that of their ids.
-        let at = ring.records.iter().rposition(|other| other.record.id < id).map_or(0, |before| before + 1);
+        let at = ring.records.iter().rposition(|other| other.record.summary.id < id).map_or(0, |before| before + 1);
         ring.change(&mut self.ranks, |ring| {
             ring.records.insert(at, kept);
             ring.bytes += bytes;
         });
         self.bytes += bytes;
-        let alike = |it: &Kept| class_of(&it.record) == class;
+        let alike = |it: &Kept| class_of(&it.record.summary) == class;
         let mut dropped = Vec::new();
         if ring.records.iter().filter(|it| alike(it)).count() > class.map_or(RUN_RECORDS, |_| WEBHOOK_RECORDS) {
             dropped.extend(self.drop_first(&application, alike).filter(|_| class.is_none()));
@@ -117,7 +119,8 @@ impl State {
 
     /// Those of webhooks go first.
     fn drop_oldest_of(&mut self, application: &str) -> Option<(String, u64)> {
-        self.drop_first(application, |it| it.record.is_of_webhook()).or_else(|| self.drop_first(application, |_| true))
+        self.drop_first(application, |it| it.record.summary.is_of_webhook())
+            .or_else(|| self.drop_first(application, |_| true))
     }
 
     fn drop_first(&mut self, application: &str, which: impl Fn(&Kept) -> bool) -> Option<(String, u64)> {
@@ -129,6 +132,6 @@ impl State {
             self.rings.remove(application);
             self.retired.retain(|it| it != application);
         }
-        oldest.map(|kept| (kept.record.application.clone(), kept.record.id))
+        oldest.map(|kept| (kept.record.summary.application.clone(), kept.record.summary.id))
     }
 }

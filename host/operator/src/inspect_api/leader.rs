@@ -36,7 +36,8 @@ pub async fn document(replica: &dyn Replica, query: &Query) -> Result<Redacted, 
     }
     let of_runs = matches!(query.view, View::Runs | View::Logs);
     let run = query.options.run.filter(|_| of_runs || query.view == View::Recording);
-    let has_run = |run, id: &ApplicationId| replica.services().runs.of(&id.to_string()).iter().any(|it| it.id == run);
+    let has_run =
+        |run, id: &ApplicationId| !replica.services().runs.summaries(&id.to_string(), 1, |it| it.id == run).is_empty();
     if let Some(run) = run.filter(|run| !ids.iter().any(|id| has_run(*run, id))) {
         return Err(Report::new(Code::RunNotFound.as_str(), format!("there is no record of run {run}")).hint(
             "does it belong to another namespace, or to a module? A replica keeps only its own recent runs; \
@@ -182,7 +183,8 @@ fn confirm_hook(replica: &dyn Replica, ids: &[ApplicationId], hook: &str) -> Res
     let apps: Vec<_> = ids.iter().filter_map(|id| Some(handle(replica, id)?.state())).collect();
     let loaded = || apps.iter().filter_map(|app| app.loaded());
     let known: BTreeSet<&str> = loaded().flat_map(|it| &it.hooks).map(|it| it.name.as_str()).collect();
-    let has_run = |id: &ApplicationId| replica.services().runs.of(&id.to_string()).iter().any(|it| it.hook == hook);
+    let has_run =
+        |id: &ApplicationId| !replica.services().runs.summaries(&id.to_string(), 1, |it| it.hook == hook).is_empty();
     if loaded().next().is_none() || known.contains(hook) || ids.iter().any(has_run) {
         return Ok(());
     }

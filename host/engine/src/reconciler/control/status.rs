@@ -136,7 +136,7 @@ fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::App
             .collect();
     }
     // They go along with other news: a hook that runs every second must not cost a write every second.
-    let runs = parts.env.services.runs.latest(&parts.env.id.to_string(), RECENT_RUNS);
+    let runs = parts.env.services.runs.summaries(&parts.env.id.to_string(), RECENT_RUNS, |it| !it.is_of_webhook());
     shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
     shown
 }
