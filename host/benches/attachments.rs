@@ -1,6 +1,6 @@
 //! What inline hooks cost the operator: CPU time for an `afterRender` script, and memory for many different scripts.
 //!
-//! `cargo bench --bench attachments [-- --applications N]`; `docs/reference/benchmarks.md` has the method. Needs Linux.
+//! `cargo bench --bench attachments -- --help`; `docs/reference/benchmarks.md` has the method. Needs Linux.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the modules are shared, and not all of them is needed here")]
@@ -12,18 +12,18 @@ mod envtest;
 #[path = "operator/process.rs"]
 mod process;
 
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
-use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
-use barbless_domain::identity::{ApplicationId, Gvk};
+use barbless_cluster::Cluster;
+use barbless_template::Files;
 use clap::Parser;
-use futures::StreamExt as _;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, PostParams};
-use process::{cpu_seconds, megabytes, start_operator, write};
+use process::{megabytes, start_operator, write};
 use serde_json::{Value, json};
 
 /// Changes of settings that are measured.
-const CHANGES: u32 = 30;
+const CHANGES: usize = 41;
 /// Each instance has a Service and a Deployment, and the release has one ConfigMap.
 const TEMPLATE: &str = "
 apiVersion: v1
@@ -52,7 +52,13 @@ spec:
 
 #[derive(Parser)]
 struct Arguments {
-    /// Applications whose memory is measured.
+    /// The archive of a chart that takes `replicaCount`, such as podinfo. Its CPU time is measured too.
+    #[arg(long)]
+    chart: Option<PathBuf>,
+    /// How many times that chart is in the release.
+    #[arg(long, default_value_t = 40)]
+    copies: usize,
+    /// Applications whose memory is measured; 0 leaves that out.
     #[arg(long, default_value_t = 1000)]
     applications: usize,
     /// Cargo gives it.
@@ -60,12 +66,29 @@ struct Arguments {
     bench: bool,
 }
 
-fn chart() -> [(&'static str, &'static str); 3] {
-    [
-        ("Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}"),
-        ("values.yaml", "{word: first, instances: 100}"),
-        ("templates/all.yaml", TEMPLATE),
-    ]
+fn chart(dependencies: &[Value], values: &Value) -> Files {
+    let about = json!({"apiVersion": "v2", "name": "app", "version": "1.0.0", "dependencies": dependencies});
+    let files = [
+        ("Chart.yaml", about.to_string()),
+        ("values.yaml", values.to_string()),
+        ("templates/all.yaml", TEMPLATE.into()),
+    ];
+    Files(files.map(|(path, text)| (path.to_owned(), text.into())).into())
+}
+
+/// A chart that has the ConfigMap, and another chart under many aliases.
+fn copies_of(archive: &Path, copies: usize) -> Files {
+    let (archive, limits) = (std::fs::read(archive).unwrap(), barbless_template::Limits::default());
+    let about = Files(barbless_template::unpack(&archive, &limits).unwrap()).text("Chart.yaml").unwrap();
+    let about = barbless_template::read_values("Chart.yaml", &about, &limits).unwrap();
+    let (mut dependencies, mut values) = (Vec::new(), json!({"word": "first", "instances": 0}));
+    for alias in (0..copies).map(|number| format!("copy{number}")) {
+        dependencies.push(json!({"name": about["name"], "version": about["version"], "alias": alias}));
+        values[alias] = json!({"replicaCount": 0});
+    }
+    let mut files = chart(&dependencies, &values);
+    files.0.insert("charts/copied.tgz".to_owned(), archive);
+    files
 }
 
 /// A script that labels the objects that match a condition.
@@ -82,15 +105,19 @@ fn labelling(condition: &str, team: usize) -> Value {
     json!([{"name": "label", "script": script}])
 }
 
+fn application_resource() -> ApiResource {
+    ApiResource::from_gvk(&GroupVersionKind::gvk("deckhouse.io", "v1alpha1", "Application"))
+}
+
 /// Starts a control plane and an operator with these Applications, and measures once they are ready.
-async fn with_operator(specs: Vec<Value>, measure: impl AsyncFnOnce(&Cluster, &str) -> f64) -> f64 {
+async fn with_operator<T>(chart: &Files, specs: Vec<Value>, measure: impl AsyncFnOnce(&Cluster, &str) -> T) -> T {
     let Ok(envtest::Source::Programs(programs)) = envtest::source() else { panic!("run tests/envtest/build first") };
     let programs = envtest::Programs::new(&programs).unwrap();
     let (_plane, _servers) = programs.start(&["deployment-controller", "replicaset-controller"]).await.unwrap();
     let client = kube::Client::try_from(programs.config().await).unwrap();
     let (cluster, count) = (Cluster::new(client.clone()), specs.len());
     cluster.establish_crds().await.unwrap();
-    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("deckhouse.io", "v1alpha1", "Application"));
+    let resource = application_resource();
     for (number, mut spec) in specs.into_iter().enumerate() {
         let id = applications::id(number);
         cluster.ensure_namespace(id.namespace()).await.unwrap();
@@ -100,8 +127,8 @@ async fn with_operator(specs: Vec<Value>, measure: impl AsyncFnOnce(&Cluster, &s
         api.create(&PostParams::default(), &object).await.unwrap();
     }
     let folder = tempfile::tempdir().unwrap();
-    for (path, text) in chart() {
-        write(&folder.path().join("packages/app/1.0.0").join(path), text.as_bytes());
+    for (path, bytes) in &chart.0 {
+        write(&folder.path().join("packages/app/1.0.0").join(path), bytes);
     }
     let config = "{kind: OperatorConfiguration, grants: [{packages: ['*'], asRequested: true, attachments: Allowed}]}";
     write(&folder.path().join("config"), config.as_bytes());
@@ -113,38 +140,67 @@ async fn with_operator(specs: Vec<Value>, measure: impl AsyncFnOnce(&Cluster, &s
     measure(&cluster, &operator.id().unwrap().to_string()).await
 }
 
-/// The operator's CPU milliseconds for one change of the settings.
-async fn cpu_per_change(cluster: &Cluster, operator: &str) -> f64 {
-    let id: ApplicationId = applications::id(0);
-    let mut changes = cluster.watch(WatchSpec::all(Gvk::parse("v1", "ConfigMap").unwrap(), None)).boxed();
-    let before = cpu_seconds(operator);
-    for number in 0..CHANGES {
-        let word = format!("word-{number}");
-        cluster.change_settings(&id, &json!({"word": word})).await.unwrap();
-        while !matches!(changes.next().await, Some(WatchEvent::Applied(map)) if map["data"]["word"] == word) {}
-        applications::all_ready(cluster, 1).await;
+/// The CPU milliseconds of the living threads of a process, once it is idle.
+async fn settled_cpu(process: &str) -> f64 {
+    let read = || -> f64 {
+        let threads = std::fs::read_dir(format!("/proc/{process}/task")).unwrap().flatten();
+        let times = threads.filter_map(|it| std::fs::read_to_string(it.path().join("schedstat")).ok());
+        times.map(|it| it.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e6).sum()
+    };
+    loop {
+        let before = read();
+        tokio::time::sleep(Duration::from_millis(150)).await;
+        if read() - before < 1.0 {
+            return read();
+        }
     }
-    (cpu_seconds(operator) - before) * 1000.0 / f64::from(CHANGES)
 }
 
-/// CPU milliseconds of the templates alone.
-fn cpu_per_render() -> f64 {
-    let files = barbless_template::Files(chart().map(|(path, text)| (path.to_owned(), text.into())).into());
-    let (input, before) = (barbless_template::Input::first(&files, "app", "default"), cpu_seconds("self"));
-    (0..10 * CHANGES).for_each(|_| drop(barbless_template::render(&input).unwrap()));
-    (cpu_seconds("self") - before) * 100.0 / f64::from(CHANGES)
+/// The median milliseconds of a render, and of a change in each of three applications. They take turns, so that a slow
+/// minute of the machine affects all of them. No template uses the setting, so a change renders once and applies nothing.
+async fn cpu_per_change(chart: &Files, cluster: &Cluster, operator: &str) -> [f64; 4] {
+    let mut times = [const { Vec::new() }; 4];
+    let (input, mut before) = (barbless_template::Input::first(chart, "app", "default"), settled_cpu(operator).await);
+    for round in 0..CHANGES {
+        let begun = Instant::now();
+        barbless_template::render(&input).unwrap();
+        times[0].push(begun.elapsed().as_secs_f64() * 1000.0);
+        for (number, times) in times[1..].iter_mut().enumerate() {
+            cluster.change_settings(&applications::id(number), &json!({"unused": round})).await.unwrap();
+            let after = settled_cpu(operator).await;
+            times.push(after - std::mem::replace(&mut before, after));
+        }
+    }
+    let id = applications::id(2);
+    let api = Api::<DynamicObject>::namespaced_with(cluster.client().clone(), id.namespace(), &application_resource());
+    let object = api.get(id.name()).await.unwrap();
+    let runs = object.data["status"]["recentRuns"].as_array().unwrap().iter().filter_map(|it| it["id"].as_u64()).max();
+    assert_eq!((runs.unwrap() + CHANGES as u64 / 2) / CHANGES as u64, 2, "each script runs once for each change");
+    times.map(|mut times| *times.select_nth_unstable_by(CHANGES / 2, f64::total_cmp).1)
+}
+
+async fn print_cpu(chart: &Files) {
+    let rendered = barbless_template::render(&barbless_template::Input::first(chart, "app", "default")).unwrap();
+    let hooks = [json!([]), labelling("it.kind === 'ConfigMap'", 0), labelling("true", 0)];
+    let specs = hooks.map(|hooks| json!({"hooks": hooks})).into();
+    let measure = async |cluster: &Cluster, operator: &str| cpu_per_change(chart, cluster, operator).await;
+    let [render, bare, one, all] = Box::pin(with_operator(chart, specs, measure)).await;
+    println!("{} objects: the render takes {render:.1} ms, and a change {bare:.1} ms", rendered.manifests.len());
+    for (what, added) in [("one object", one - bare), ("all objects", all - bare)] {
+        println!("a script that edits {what} adds {added:.1} ms: {:.2} renders", added / render);
+    }
 }
 
 #[tokio::main]
 async fn main() {
-    let count = Arguments::parse().applications.max(1);
-    let render = cpu_per_render();
-    let bare = Box::pin(with_operator(vec![json!({})], cpu_per_change)).await;
-    println!("201 objects: the render takes {render:.1} ms, and a change of settings {bare:.1} ms");
-    for (what, condition) in [("one object", "it.kind === 'ConfigMap'"), ("all objects", "true")] {
-        let spec = json!({"hooks": labelling(condition, 0)});
-        let added = Box::pin(with_operator(vec![spec], cpu_per_change)).await - bare;
-        println!("a script that edits {what} adds {added:.1} ms: {:.2} renders", added / render);
+    let arguments = Arguments::parse();
+    let (count, plain) = (arguments.applications, chart(&[], &json!({"word": "first", "instances": 100})));
+    Box::pin(print_cpu(&plain)).await;
+    if let Some(archive) = &arguments.chart {
+        Box::pin(print_cpu(&copies_of(archive, arguments.copies))).await;
+    }
+    if count == 0 {
+        return;
     }
 
     let resident = async |_: &Cluster, operator: &str| megabytes(operator, "VmRSS:");
@@ -153,7 +209,7 @@ async fn main() {
     for scripts in [1, count] {
         let hooks = |number| if number < scripts { labelling("true", number) } else { json!([]) };
         let specs = (0..count).map(|number| json!({"settings": {"instances": 1}, "hooks": hooks(number)}));
-        sizes.push(Box::pin(with_operator(specs.collect(), resident)).await);
+        sizes.push(Box::pin(with_operator(&plain, specs.collect(), resident)).await);
     }
     let each = (sizes[1] - sizes[0]) * 1000.0 / count as f64;
     println!(

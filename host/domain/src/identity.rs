@@ -284,13 +284,13 @@ impl ObjectRef {
     /// # Errors
     /// [`BadName`] if `apiVersion`, `kind` or `metadata.name` is missing or malformed.
     pub fn of(object: &serde_json::Value) -> Result<Self, BadName> {
-        let text = |pointer: &str| object.pointer(pointer).and_then(serde_json::Value::as_str).unwrap_or_default();
-        let gvk = Gvk::parse(text("/apiVersion"), text("/kind"))?;
-        let name = text("/metadata/name");
+        let [api_version, kind] = ["apiVersion", "kind"].map(|it| object[it].as_str().unwrap_or_default());
+        let [namespace, name] = ["namespace", "name"].map(|it| object["metadata"][it].as_str().unwrap_or_default());
+        let gvk = Gvk::parse(api_version, kind)?;
         if name.is_empty() {
             return Err(BadName { kind: "metadata.name", value: String::new(), reason: "it is empty" });
         }
-        Ok(Self { gvk, namespace: text("/metadata/namespace").to_owned(), name: name.to_owned() })
+        Ok(Self { gvk, namespace: namespace.to_owned(), name: name.to_owned() })
     }
 }
 

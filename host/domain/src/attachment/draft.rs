@@ -1,6 +1,7 @@
 //! The rendered objects while one patch or one `afterRender` hook edits them.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 use json_patch::{AddOperation, PatchOperation};
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,8 @@ pub struct Draft<'a> {
     namespace: &'a str,
     base: Vec<&'a Value>,
     edits: Edits,
+    /// Each position that has or had an object of this name.
+    by_name: BTreeMap<Cow<'a, str>, BTreeSet<usize>>,
     count: usize,
     work_bytes: usize,
 }
@@ -91,7 +94,11 @@ impl<'a> Draft<'a> {
     /// `namespace` is that of objects and operations that name none.
     pub fn new(namespace: &'a str, objects: impl IntoIterator<Item = &'a Value>) -> Self {
         let base = Vec::from_iter(objects);
-        Self { namespace, count: base.len(), base, edits: Edits::new(), work_bytes: 0 }
+        let mut by_name = BTreeMap::<_, BTreeSet<_>>::new();
+        for (index, object) in base.iter().enumerate() {
+            by_name.entry(Cow::Borrowed(name_of(object))).or_default().insert(index);
+        }
+        Self { namespace, count: base.len(), base, by_name, edits: Edits::new(), work_bytes: 0 }
     }
 
     /// What has been done.
@@ -123,7 +130,17 @@ impl<'a> Draft<'a> {
         let namespace = if target.namespace.is_empty() { self.namespace } else { &target.namespace };
         let wanted =
             Identity { group: &target.gvk.group, version: "", kind: &target.gvk.kind, name: &target.name, namespace };
-        self.select(|it| it["metadata"]["name"] == wanted.name && Identity::of(it, self.namespace).is(&wanted))
+        let is_wanted =
+            |it: &Value| it["metadata"]["name"] == wanted.name && Identity::of(it, self.namespace).is(&wanted);
+        let named = self.by_name.get(wanted.name).into_iter().flatten().copied();
+        named.filter(|index| self.get(*index).is_some_and(is_wanted)).collect()
+    }
+
+    fn put(&mut self, index: usize, object: Option<Value>) {
+        if let Some(object) = &object {
+            self.by_name.entry(name_of(object).to_owned().into()).or_default().insert(index);
+        }
+        self.edits.insert(index, object);
     }
 
     /// The object of an operation, as it is now.
@@ -138,12 +155,16 @@ impl<'a> Draft<'a> {
         index: usize,
         change: impl FnOnce(Value) -> Result<Option<Value>, String>,
     ) -> Result<(), Failure> {
-        let new = change(self.get(index).cloned().unwrap_or_default()).and_then(|new| {
+        self.replace(index, change(self.get(index).cloned().unwrap_or_default()))
+    }
+
+    fn replace(&mut self, index: usize, new: Result<Option<Value>, String>) -> Result<(), Failure> {
+        let new = new.and_then(|new| {
             new.iter().try_for_each(|it| self.charge(it))?;
             Ok(new)
         });
         let new = new.map_err(|why| self.failure(index, &why))?;
-        self.edits.insert(index, new);
+        self.put(index, new);
         Ok(())
     }
 
@@ -195,7 +216,7 @@ impl<'a> Draft<'a> {
                 self.charge(&object).map_err(|why| self.failure(index, &why))?;
             }
         }
-        self.edit(index, |_| Ok(Some(object)))
+        self.replace(index, Ok(Some(object)))
     }
 
     /// Applies an operation of an `afterRender` hook. `apply` is a strategic merge. The caller evaluates jq programs.
@@ -220,7 +241,7 @@ impl<'a> Draft<'a> {
                 if let Err(why) = self.charge(object) {
                     return fail(&why);
                 }
-                self.edits.insert(self.count, Some(object.clone()));
+                self.put(self.count, Some(object.clone()));
                 self.count += 1;
             }
             _ if found.is_empty() && operation.tolerates_missing_object() => return Ok(OperationResult::Unchanged),
@@ -232,7 +253,7 @@ impl<'a> Draft<'a> {
                 Action::Create { object }
                 | Action::CreateIfNotExists { object }
                 | Action::CreateOrUpdate { object } => {
-                    self.edit(index, |_| Ok(Some(object.clone())))?;
+                    self.replace(index, Ok(Some(object.clone())))?;
                 }
                 Action::Apply { object } => self.edit(index, |old| strategic_merge::apply(old, object))?,
                 Action::MergePatch { patch } => self.edit(index, |mut object| {
@@ -240,12 +261,16 @@ impl<'a> Draft<'a> {
                     Ok(Some(object))
                 })?,
                 Action::JsonPatch { patch } => self.json_patch(index, patch)?,
-                Action::Delete { .. } => self.edit(index, |_| Ok(None))?,
+                Action::Delete { .. } => self.replace(index, Ok(None))?,
                 Action::JqPatch { .. } => return fail("its program was not evaluated"),
             }
         }
         Ok(OperationResult::Done)
     }
+}
+
+fn name_of(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 /// About the bytes of a value as JSON. `None` if it is nested deeper than `depth`.

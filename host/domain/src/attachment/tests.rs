@@ -7,7 +7,8 @@ use super::policy::{AttachmentRequest, references};
 use super::{AttachmentSpec, Resolved};
 use crate::configuration::Configuration;
 use crate::event::Failure;
-use crate::identity::ApplicationId;
+use crate::identity::{ApplicationId, ObjectRef};
+use crate::operation::{Action, Operation};
 use crate::release::Rendered;
 
 fn deployment() -> Value {
@@ -202,4 +203,19 @@ fn a_json_patch_adds_the_first_annotation_but_no_other_missing_map() {
     };
     assert_eq!(add("/metadata/annotations/a").unwrap().0[1]["metadata"]["annotations"], json!({"a": "b"}));
     assert!(add("/metadata/labels/a").unwrap_err().message.contains("its parent does not exist"));
+}
+
+#[test]
+fn an_operation_finds_an_object_by_the_name_that_earlier_operations_gave_it() {
+    let objects = [deployment(), kite()];
+    let mut draft = Draft::new("shop", &objects);
+    let rename = |from: &str, to: &str| -> Operation {
+        let target = ObjectRef { name: from.to_owned(), ..ObjectRef::of(&objects[0]).unwrap() };
+        let action = Action::MergePatch { patch: json!({"metadata": {"name": to}}) };
+        Operation { target, action, subresource: None, ignore_missing_object: false, on_failure: false }
+    };
+    draft.apply(&rename("web", "site")).unwrap();
+    assert!(draft.apply(&rename("web", "other")).is_err());
+    draft.apply(&rename("site", "shop")).unwrap();
+    assert_eq!(draft.into_edits()[&0].as_ref().unwrap()["metadata"]["name"], "shop");
 }

@@ -247,7 +247,7 @@ impl Directives {
     fn parse(object: &Value) -> (Self, Vec<BadAnnotation>) {
         let mut directives = Self::default();
         let mut bad = Vec::new();
-        let annotations = object.pointer("/metadata/annotations").and_then(Value::as_object);
+        let annotations = object["metadata"]["annotations"].as_object();
         for (name, value) in annotations.into_iter().flatten() {
             // A template renders an unset value as an empty annotation.
             let Some(text) = value.as_str().filter(|it| !it.is_empty()) else { continue };

@@ -7,6 +7,8 @@ use super::REDACTED;
 
 /// The shortest decoded text that is searched for secrets.
 const DECODED_BYTES_MIN: usize = 8;
+/// No secret is found by its form in a shorter text.
+pub(crate) const FOUND_BYTES_MIN: usize = (DECODED_BYTES_MIN * 4).div_ceil(3);
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new()

@@ -203,6 +203,13 @@ impl Secrets {
         (masked_old, masked_new)
     }
 
+    /// Whether a text has no room for anything that [`Self::mask_text`] looks for.
+    fn is_too_short(&self, text: &str) -> bool {
+        text.len() < patterns::FOUND_BYTES_MIN
+            && !text.contains('\n')
+            && self.learnt.last().is_none_or(|shortest| shortest.len() > text.len())
+    }
+
     fn mask_elsewhere(&self, value: &mut Value) {
         match value {
             Value::Object(map) => {
@@ -216,7 +223,7 @@ impl Secrets {
                 map.values_mut().for_each(|value| self.mask_elsewhere(value));
             }
             Value::Array(items) => items.iter_mut().for_each(|item| self.mask_elsewhere(item)),
-            Value::String(text) if text != REDACTED => *text = self.mask_text(text),
+            Value::String(text) if text != REDACTED && !self.is_too_short(text) => *text = self.mask_text(text),
             Value::Number(number) => {
                 let digits = number.to_string();
                 if digits.len() >= LEARNT_BYTES_MIN && self.learnt.contains(&digits) {
@@ -517,6 +524,13 @@ mod tests {
         let file = "[client]\nhost=db.example.org\npassword = \"Supplied456\"\n";
         let secrets = super::Secrets::of([&json!({"kind": "Secret", "stringData": {"my.cnf": file}})], []);
         assert_eq!(secrets.mask_text("Supplied456 at db.example.org"), "(redacted) at db.example.org");
+    }
+
+    #[test]
+    fn a_short_secret_is_masked_in_a_short_text() {
+        let secrets = super::Secrets::registered(vec!["a long password".to_owned(), "pw1".to_owned()], Vec::new());
+        let shown = secrets.mask_objects(None, Some(&json!({"data": ["pw1", "-p pw1", "pw"]}))).1;
+        assert_eq!(shown, Some(json!({"data": ["(redacted)", "-p (redacted)", "pw"]})));
     }
 
     #[test]

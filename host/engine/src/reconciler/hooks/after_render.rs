@@ -94,9 +94,9 @@ pub(crate) async fn run(
         _ => outcome.end.clone(),
     };
     let record = record(env, (package, component), (&input, exchanges), outline, end, outcome, results);
-    let secrets = shown::secrets_of(&record, false);
-    env.notice(Notice::Ran(record));
+    env.notice(Notice::Ran(Arc::clone(&record)));
     edits.map_err(|mut error| {
+        let secrets = shown::secrets_of(&record, false);
         let (EditError::Rejected(failure) | EditError::Unavailable(failure)) = &mut error;
         failure.hint.iter_mut().chain([&mut failure.message]).for_each(|text| *text = secrets.mask_text(text));
         error
@@ -121,7 +121,8 @@ fn view(
                 let masked = if is_readable() { None } else { secrets.mask_objects(None, Some(object)).1 };
                 let mut shown = masked.unwrap_or_else(|| object.clone());
                 // An operation has to be able to name the object.
-                for pointer in ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"] {
+                let identity = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
+                for pointer in if shown == *object { &[][..] } else { &identity } {
                     shown
                         .pointer_mut(pointer)
                         .zip(object.pointer(pointer))
@@ -178,7 +179,8 @@ pub(crate) async fn apply(
     let mut draft = Draft::new(runner.env.id.namespace(), snapshot.items.iter().map(|it| &it.projection));
     let jq = JqPatches::new(&runner.packages);
     for (operation, result) in results {
-        let applied = match (&operation.action, draft.find(operation)) {
+        let input = matches!(operation.action, Action::JqPatch { .. }).then(|| draft.find(operation)).flatten();
+        let applied = match (&operation.action, input) {
             (Action::JqPatch { program }, Some(object)) => {
                 let outputs = jq.evaluate(program, object).await.map_err(|it| Failure::new(it.reason, it.message));
                 outputs.and_then(|outputs| match <[Value; 1]>::try_from(outputs) {
