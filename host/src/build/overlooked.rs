@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use barbless_engine::bundle::scripts::imports_sdk;
+
 use super::program::{self, programs};
 use super::{component, crates_in, manifest, read_bounded, sources};
 
@@ -49,9 +51,8 @@ fn why_script_is_ignored(package: &Path, path: &str, texts: &BTreeMap<String, St
     }
     let mut folders = path.match_indices('/').skip(1).map(|(end, _)| &path[..end]);
     let Some(project) = folders.find(|it| package.join(it).join("package.json").is_file()) else {
-        let imports_sdk = text.contains("from \"barbless\"") || text.contains("from 'barbless'");
         return match SCRIPT_EXTENSIONS.contains(&extension(path)) {
-            true => (!imports_sdk).then(|| "add `import { hook } from \"barbless\";`".to_owned()),
+            true => (!imports_sdk(text)).then(|| "add `import { hook } from \"barbless\";`".to_owned()),
             false => Some(format!("give it one of the extensions {}", SCRIPT_EXTENSIONS.join(", "))),
         };
     };

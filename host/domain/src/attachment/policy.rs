@@ -1,8 +1,6 @@
 //! Decides which attachments an application may have.
 
 use serde::Deserialize;
-use serde_json::json;
-use sha2::{Digest as _, Sha256};
 
 use super::{Attachment, Content, Extension, Resolved};
 use crate::event::Failure;
@@ -184,7 +182,7 @@ impl AttachmentRequest<'_> {
     /// Identifies what is approved.
     #[must_use]
     pub fn id(&self) -> String {
-        hex::encode(&Sha256::digest(json!(self.approval()).to_string())[..16])
+        self.approval().id()
     }
 
     /// Succeeds if one approval lists exactly these attachments. A part of a list, or another order, can do something else.

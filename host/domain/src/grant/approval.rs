@@ -80,6 +80,12 @@ pub struct Changes {
     pub removed: Vec<String>,
 }
 
+impl Approval {
+    pub(crate) fn id(&self) -> String {
+        hex::encode(&Sha256::digest(json!(self).to_string())[..16])
+    }
+}
+
 impl ApprovalRequest<'_> {
     /// The approval of exactly this request.
     #[must_use]
@@ -96,7 +102,7 @@ impl ApprovalRequest<'_> {
     /// Identifies what is approved. Long enough that a package author cannot find another request with the same ID.
     #[must_use]
     pub fn id(&self) -> String {
-        hex::encode(&Sha256::digest(json!(self.approval()).to_string())[..16])
+        self.approval().id()
     }
 
     /// `None` if one approval covers the request. Approvals do not add up: nobody has reviewed their combination.

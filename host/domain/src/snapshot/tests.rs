@@ -103,7 +103,7 @@ fn changes_that_the_binding_does_not_ask_for_run_nothing() {
 }
 
 #[test]
-fn a_snapshot_that_follows_its_changes_equals_one_that_is_made_anew() {
+fn a_snapshot_that_follows_its_changes_equals_a_rebuilt_one() {
     let filter = Projection::Whole;
     let is_failed = |item: &SnapshotItem| item.projection["status"]["phase"] == "Failed";
     let mut store = SnapshotStore::new(&binding(filter.clone())).with_sensitive_items(is_failed);
@@ -122,9 +122,9 @@ fn a_snapshot_that_follows_its_changes_equals_one_that_is_made_anew() {
                 store.remove("demo", &name);
             }
         }
-        let (followed, anew) = (view(&mut store), Snapshot::new(store.items.values().cloned().collect()));
-        assert_eq!((&*followed, followed.sum().bytes), (&anew, anew.sum().bytes));
-        assert!(followed.sensitive_items().iter().eq(anew.items.iter().filter(|it| is_failed(it))));
+        let (followed, rebuilt) = (view(&mut store), Snapshot::new(store.items.values().cloned().collect()));
+        assert_eq!((&*followed, followed.sum().bytes), (&rebuilt, rebuilt.sum().bytes));
+        assert!(followed.sensitive_items().iter().eq(rebuilt.items.iter().filter(|it| is_failed(it))));
         assert!(digests.insert(followed.sum().digest));
         deltas += usize::from(followed.delta().is_some());
     }

@@ -86,11 +86,15 @@ fn text_of(bytes: &[u8]) -> String {
 
 /// Only a file that imports the SDK runs, because a chart may keep scripts for its Jobs in `hooks/`.
 fn hooks_component(texts: &Texts) -> Option<Vec<u8>> {
-    let imports_sdk = |text: &str| {
-        let mut names = ["\"barbless\"", "'barbless'"].into_iter().flat_map(|name| text.match_indices(name));
-        names.any(|(start, _)| text[..start].trim_end().ends_with("from"))
-    };
     component(texts, |path, text| is_script(path) && imports_sdk(text))
+}
+
+/// Internal. Whether a script imports something from the SDK.
+#[doc(hidden)]
+#[must_use]
+pub fn imports_sdk(text: &str) -> bool {
+    let mut names = ["\"barbless\"", "'barbless'"].into_iter().flat_map(|name| text.match_indices(name));
+    names.any(|(start, _)| text[..start].trim_end().ends_with("from"))
 }
 
 fn component(texts: &Texts, runs: impl Fn(&str, &str) -> bool) -> Option<Vec<u8>> {
