@@ -206,8 +206,9 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
                     .to_owned(),
             );
             let names = attachments.all.iter().map(|it| it.attachment.name.as_str());
-            let editors = names.chain(attachments.changes.iter().map(|it| it.by.as_str()));
-            lines.extend(std::collections::BTreeSet::from_iter(editors).into_iter().map(|name| format!("  {name}")));
+            let editors = attachments.changes.iter().map(|it| it.by.as_str()).filter(|_| attachments.all.is_empty());
+            lines
+                .extend(std::collections::BTreeSet::from_iter(names.chain(editors)).iter().map(|it| format!("  {it}")));
         }
         if identity.name != id.release_name() {
             lines.push(format!(
