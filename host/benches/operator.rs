@@ -14,6 +14,8 @@ mod envtest;
 mod process;
 #[path = "operator/requests.rs"]
 mod requests;
+#[path = "operator/soak.rs"]
+mod soak;
 
 use std::time::{Duration, Instant};
 
@@ -35,6 +37,9 @@ struct Arguments {
     /// Also install the same objects with `helm install`, on a control plane of its own.
     #[arg(long)]
     helm: bool,
+    /// Instead of the rest, change settings once a second for this many minutes, and print what the operator holds.
+    #[arg(long, value_name = "MINUTES")]
+    soak: Option<u64>,
     /// Cargo gives it.
     #[arg(long, hide = true)]
     bench: bool,
@@ -44,6 +49,9 @@ struct Arguments {
 async fn main() {
     let arguments = Arguments::parse();
     let component = typical_hooks();
+    if let Some(minutes) = arguments.soak {
+        return Box::pin(soak::run(arguments.applications[0].max(1), minutes, &component)).await;
+    }
     println!(
         "| applications | all ready | CPU until then | CPU of API server and etcd | resident | peak | idle CPU | idle requests, \
          each a minute | reaction p50 | p99 |\n|---|---|---|---|---|---|---|---|---|---|"
