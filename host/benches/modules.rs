@@ -8,7 +8,7 @@
 mod process;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
@@ -34,6 +34,7 @@ kind: ConfigMap
 metadata: {name: {{ .Release.Name }} }
 data: {word: '{{ .Values.internal.word }}', era: '{{ .Values.global.word }}', revision: '{{ .Release.Revision }}'}
 ";
+const CONFIG: &[u8] = b"{kind: OperatorConfiguration, grants: [{modules: ['*'], asRequested: true}]}";
 const SETTINGS: &[u8] = b"{type: object, properties: {word: {type: string, default: first}}}";
 
 #[derive(Parser)]
@@ -41,6 +42,9 @@ struct Arguments {
     /// How many modules; a row for each number.
     #[arg(long, value_delimiter = ',', default_value = "50,200,400")]
     modules: Vec<usize>,
+    /// Instead of the rest, replace an operator whose modules each have a copy of this component.
+    #[arg(long, value_name = "COMPONENT")]
+    replace: Option<PathBuf>,
     /// Cargo gives it.
     #[arg(long, hide = true)]
     bench: bool,
@@ -48,12 +52,16 @@ struct Arguments {
 
 #[tokio::main]
 async fn main() {
+    let arguments = Arguments::parse();
+    if let Some(component) = arguments.replace {
+        return Box::pin(replace(arguments.modules[0].max(1), &std::fs::read(component).unwrap())).await;
+    }
     let component = typical_hooks();
     println!(
         "| modules | first converge | with compiled components | global change | change of one, p50 | p99 | others run again | \
          CPU of the second converge | resident | peak |\n|---|---|---|---|---|---|---|---|---|---|"
     );
-    for count in Arguments::parse().modules {
+    for count in arguments.modules {
         let row = Box::pin(measure(count.max(1), &component));
         tokio::time::timeout(Duration::from_secs(1800), row).await.expect("the modules converge");
     }
@@ -97,7 +105,8 @@ struct Installation {
 }
 
 impl Installation {
-    async fn start(folder: &Path) -> Self {
+    async fn start(folder: &Path, flags: &str) -> Self {
+        write(&folder.join("config"), CONFIG);
         let api = DevCluster::start(Config::default()).await.unwrap();
         let cluster = Cluster::new(barbless::app::client_by(api.router(), "default"));
         cluster.establish_crds().await.unwrap();
@@ -105,7 +114,7 @@ impl Installation {
         write(&folder.join("kubeconfig"), server.kubeconfig(None).as_bytes());
         let mut config_maps = cluster.watch(WatchSpec::all(Gvk::parse("v1", "ConfigMap").unwrap(), None)).boxed();
         config_maps.next().await;
-        let operator = start_operator(folder, "--modules=platform");
+        let operator = start_operator(folder, flags);
         Self { cluster, operator, config_maps, _api: (api, server) }
     }
 
@@ -140,16 +149,12 @@ impl Installation {
 async fn measure(count: usize, component: &[u8]) {
     let folder = tempfile::tempdir().unwrap();
     write_platform(&folder.path().join("platform"), count, component);
-    write(
-        &folder.path().join("config"),
-        b"{kind: OperatorConfiguration, grants: [{modules: ['*'], asRequested: true}]}",
-    );
-    let mut first = Installation::start(folder.path()).await;
+    let mut first = Installation::start(folder.path(), "--modules=platform").await;
     let (cold, _) = first.until(count, "era", "first").await;
     first.operator.kill().await.unwrap();
     drop(first);
 
-    let mut second = Installation::start(folder.path()).await;
+    let mut second = Installation::start(folder.path(), "--modules=platform").await;
     let process = second.operator.id().unwrap().to_string();
     let ((warm, _), cpu) = (second.until(count, "era", "first").await, cpu_seconds(&process));
     second.set("global", "second").await;
@@ -169,5 +174,42 @@ async fn measure(count: usize, component: &[u8]) {
         times[CHANGES * 99 / 100 - 1],
         megabytes(&process, "VmRSS:"),
         megabytes(&process, "VmHWM:"),
+    );
+}
+
+/// As a rolling update does: a second operator starts with an empty data folder, and the first ends once that is ready.
+async fn replace(count: usize, component: &[u8]) {
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    write_platform(&old.path().join("platform"), count, component);
+    let flags = format!("--modules={}/platform --secure-listen=127.0.0.1:0 --namespace=default", old.path().display());
+    let mut installation = Installation::start(old.path(), &format!("{flags} --identity=old")).await;
+    let (cold, _) = installation.until(count, "era", "first").await;
+
+    for file in ["kubeconfig", "config"] {
+        std::fs::copy(old.path().join(file), new.path().join(file)).unwrap();
+    }
+    let probes = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let (begun, pause) = (Instant::now(), Duration::from_millis(20));
+    let second = start_operator(new.path(), &format!("{flags} --identity=new --listen={probes}"));
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    while !client.get(format!("http://{probes}/readyz")).send().await.is_ok_and(|it| it.status().is_success()) {
+        tokio::time::sleep(pause).await;
+    }
+    let ready = begun.elapsed();
+
+    let mut first = std::mem::replace(&mut installation.operator, second);
+    assert!(std::process::Command::new("kill").arg(first.id().unwrap().to_string()).status().unwrap().success());
+    first.wait().await.unwrap();
+    installation.set("global", "second").await;
+    while installation.cluster.lease_holder("default", "barbless").await.unwrap().is_none_or(|it| it.identity != "new")
+    {
+        tokio::time::sleep(pause).await;
+    }
+    let (converged, _) = installation.until(count, "era", "second").await;
+    let cpu = cpu_seconds(&installation.operator.id().unwrap().to_string());
+    println!("{count} modules: the first operator converges in {cold:.1?}");
+    println!(
+        "the second is ready in {ready:.1?}, and converges {converged:.1?} after it has the Lease; {cpu:.1} CPU seconds"
     );
 }

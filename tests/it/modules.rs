@@ -14,6 +14,7 @@ mod queues;
 mod reach;
 mod rig;
 mod safety;
+pub(crate) mod standby;
 mod webhooks;
 
 use barbless_cluster::crd;

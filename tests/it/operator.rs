@@ -174,11 +174,20 @@ impl Stage {
     }
 
     pub(crate) async fn operator_on(&self, router: axum::Router, flags: &[&str]) -> Operating {
+        self.operator_with(router, sandbox(), flags).await
+    }
+
+    pub(crate) async fn operator_with(
+        &self,
+        router: axum::Router,
+        sandbox: barbless_sandbox::Sandbox,
+        flags: &[&str],
+    ) -> Operating {
         let cli = Cli::try_parse_from(["barbless".to_owned()].into_iter().chain(self.arguments(flags))).unwrap();
         let Command::Operator(args) = cli.command else { panic!("these are the arguments of an operator") };
         let client = barbless::app::client_by(router, self.api.namespace());
         let config = Config::new(&args, self.api.namespace()).unwrap();
-        let operator = Box::pin(Operator::start_sharded(client, sandbox(), config, args.shards)).await.unwrap();
+        let operator = Box::pin(Operator::start_sharded(client, sandbox, config, args.shards)).await.unwrap();
         let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
         let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
         Operating { shared, shutdown, task }

@@ -31,6 +31,8 @@ use election::Election;
 pub(crate) mod applications;
 mod approvals;
 mod election;
+mod leader;
+mod machine_code;
 mod platform;
 mod probes;
 mod record_key;
@@ -59,6 +61,7 @@ pub struct Operator {
 fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
     crate::inspect_api::router(Arc::clone(shared))
         .merge(admission::router(Arc::clone(shared)))
+        .merge(machine_code::router(Arc::clone(shared)))
         .merge(webhooks::router(Arc::clone(shared)))
 }
 
@@ -115,7 +118,19 @@ impl Operator {
         if let Some(modules) = &config.modules {
             metrics.show_modules(modules);
         }
-        let fence = Fence::default();
+        let (fence, preloaded) = (Fence::default(), CancellationToken::new());
+        let endpoint = https.as_ref().map(server::Server::endpoint);
+        // Only with modules does the chart let replicas reach each other.
+        let sandbox = match endpoint.clone().filter(|_| config.modules.is_some()) {
+            Some(endpoint) => {
+                let (cluster, fence, missed) = (cluster.clone(), fence.clone(), preloaded.clone());
+                sandbox.with_machine_code_from(Arc::new(machine_code::FromLeader { cluster, endpoint, fence, missed }))
+            }
+            None => {
+                preloaded.cancel();
+                sandbox
+            }
+        };
         let services = Arc::new(Services {
             cluster: cluster.fenced(&fence),
             sandbox,
@@ -132,7 +147,6 @@ impl Operator {
         let bundles = config.data_dir.as_ref().map(|dir| dir.join("bundles"));
         let catalogue = Catalogue::new(cluster.clone(), config.packages.clone(), bundles);
         catalogue.read_secrets_in(&config.namespace);
-        let endpoint = https.as_ref().map(server::Server::endpoint);
         let registrar = Arc::new(Registrar::new(services.cluster.clone(), &config.namespace, endpoint));
         let shared = Arc::new(Shared {
             config,
@@ -142,6 +156,7 @@ impl Operator {
             fleet,
             registrar,
             fence,
+            preloaded,
             shard_count: shards.clamp(1, barbless_domain::shard::SHARDS_MAX),
             shards: watch::Sender::default(),
             being_signed: watch::Sender::default(),
@@ -154,6 +169,7 @@ impl Operator {
         tasks.spawn(surroundings::follow_file(Arc::clone(&shared)));
         tasks.spawn(surroundings::follow_version(Arc::clone(&shared)));
         tasks.spawn(module_controller::follow_repositories(Arc::clone(&shared)));
+        tasks.spawn(module_controller::preload_while_standby(Arc::clone(&shared)));
         let https = https.map(|server| server.spawn(secure_routes(&shared)));
         Ok(Self { https, shared, _probes: probes, tasks })
     }

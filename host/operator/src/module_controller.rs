@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use barbless_cluster::crd::ModuleSpec;
 use barbless_cluster::{Error, SeenModule};
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::converge::{DesiredState, Found, Input, ModuleId, Output, Scheduler};
 use barbless_domain::event::{Desired, Failure, Recorded};
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::module::Module;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
 use barbless_domain::reason::Code;
@@ -18,7 +16,7 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{self, Grants, Handle, Instance, LoopClock, Services, cluster_failure};
-use futures::future::{BoxFuture, FutureExt as _, join_all, try_join_all};
+use futures::future::{BoxFuture, join_all, try_join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -31,11 +29,14 @@ use purge::purge;
 
 mod configs;
 mod objects;
+mod preload;
 mod purge;
 mod repositories;
+mod update;
 
 pub(crate) use configs::check_config;
 pub(crate) use objects::stand_by;
+pub(crate) use preload::preload_while_standby;
 pub(crate) use repositories::follow_repositories;
 
 /// Runs the modules until it is told to stop; ends when they have. A module whose grant changes gets a new loop, so
@@ -46,14 +47,14 @@ pub(crate) async fn lead(shared: &Shared, modules: &Modules, stop: &Cancellation
         let Some(found) = stop.run_until_cancelled(Box::pin(take_stock(shared, modules, &set))).await else { return };
         match found {
             Ok((seen, present)) => {
-                let (mut conductor, inbox) = Conductor::start(shared, modules, &set, &seen, &present);
-                let why = stop.run_until_cancelled(Box::pin(conductor.run(&seen, inbox))).await;
+                let (mut conductor, inbox) = Conductor::start(shared, modules, set, &seen, &present);
+                let why = stop.run_until_cancelled(Box::pin(conductor.run_with_updates(seen, inbox))).await;
                 conductor.loops.values().for_each(Handle::drain);
                 join_all(conductor.loops.values().map(Handle::ended)).await;
                 let Some(why) = why else { return };
                 tracing::info!(why, "restarting the modules");
                 failures = 0;
-                if !Arc::ptr_eq(&set, &modules.set()) {
+                if !Arc::ptr_eq(&conductor.set, &modules.set()) {
                     continue;
                 }
             }
@@ -74,16 +75,8 @@ async fn take_stock(
     shared.registrar.resume().await?;
     cluster.ensure_namespace(&modules.namespace).await?;
     let mut writes = Vec::new();
-    for (module, (id, package)) in &set.packages {
-        let (weight, critical) = set.graph.get(*module).map_or((0, true), |it| (it.weight.into(), it.critical));
-        let spec = ModuleSpec {
-            version: package.manifest.version.to_string(),
-            namespace: modules.namespace.clone(),
-            weight,
-            critical,
-            repository: set.origins.get(id.name()).map(|it| it.repository.clone()),
-            digest: set.origins.get(id.name()).and_then(|it| it.digest.clone()),
-        };
+    for (module, (id, _)) in &set.packages {
+        let spec = set.spec(*module);
         writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
     }
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
@@ -148,10 +141,10 @@ impl Bundles for Bundle {
 struct Conductor<'a> {
     shared: &'a Shared,
     modules: &'a Modules,
-    set: &'a ModuleSet,
+    set: Arc<ModuleSet>,
     /// What new loops start with.
     configuration: Configuration,
-    /// The loops that were told to end because their grant changed.
+    /// The loops that were told to end because their grant or their version changed.
     restarting: BTreeSet<ModuleId>,
     /// What each loop was told last.
     desired: BTreeMap<ModuleId, Desired>,
@@ -169,7 +162,7 @@ impl<'a> Conductor<'a> {
     fn start(
         shared: &'a Shared,
         modules: &'a Modules,
-        set: &'a ModuleSet,
+        set: Arc<ModuleSet>,
         seen: &BTreeMap<ModuleId, SeenModule>,
         present: &Found,
     ) -> (Self, mpsc::UnboundedReceiver<Input>) {
@@ -200,7 +193,8 @@ impl<'a> Conductor<'a> {
         for (&module, seen) in seen {
             conductor.start_loop(module, seen);
         }
-        *modules.running() = Some(Running { graph: Arc::clone(&set.graph), scheduler, loops: conductor.loops.clone() });
+        *modules.running() =
+            Some(Running { graph: Arc::clone(&conductor.set.graph), scheduler, loops: conductor.loops.clone() });
         (conductor, inbox)
     }
 
@@ -232,21 +226,12 @@ impl<'a> Conductor<'a> {
         (services, instance)
     }
 
-    /// The converge loads modules one after the other. This compiles ahead of it, on all CPUs, those that it is likely to
-    /// enable. They stay compiled until the result is dropped.
+    /// The modules stay loaded until the result is dropped.
     fn preload(&self, wishes: &[(ModuleId, DesiredState)]) -> AbortOnDropHandle<()> {
-        let enabled = BTreeMap::from_iter(wishes.iter().map(|(module, wish)| (*module, wish.enabled)));
-        let is_likely = |(id, module): &(ModuleId, &Module)| {
-            module.available && enabled.get(id).copied().flatten().unwrap_or(module.in_bundle)
-        };
-        let loads = Vec::from_iter(self.set.graph.iter().filter(is_likely).map(|(module, _)| {
-            let (id, package) = &self.set.packages[&module];
-            let ((services, _), source) = (self.instance(id, Arc::default()), PackageSource::clone(&package.source));
-            async move { services.library.open(&services.sandbox, source).await }.boxed()
-        }));
-        let at_once = std::thread::available_parallelism().map_or(1, usize::from) + 1;
+        let likely = preload::likely(&self.set, |id| wishes.iter().find(|(module, _)| *module == id)?.1.enabled);
+        let loading = preload::load(self.shared, &self.set, &likely);
         AbortOnDropHandle::new(tokio::spawn(async move {
-            let _loaded: Vec<_> = futures::stream::iter(loads).buffer_unordered(at_once).collect().await;
+            let _loans = loading.await;
             std::future::pending().await
         }))
     }
@@ -268,7 +253,8 @@ impl<'a> Conductor<'a> {
 
     /// Waits until the loop of a module has ended, and reads the status that it left.
     fn ended(&self, module: ModuleId) -> BoxFuture<'a, (ModuleId, Recorded)> {
-        let (handle, shared, modules, set) = (self.loops[&module].clone(), self.shared, self.modules, self.set);
+        let (handle, shared, modules) = (self.loops[&module].clone(), self.shared, self.modules);
+        let set = Arc::clone(&self.set);
         Box::pin(async move {
             handle.ended().await;
             let name = set.graph.name(module);
@@ -295,31 +281,30 @@ impl<'a> Conductor<'a> {
         self.perform(outputs.unwrap_or_default()).await;
     }
 
-    /// Returns with the reason for which the modules have to start anew.
+    /// Returns when there is another set of modules, or with the reason for which all modules have to restart. The loops of
+    /// the `updated` modules have ended.
     async fn run(
         &mut self,
         seen: &BTreeMap<ModuleId, SeenModule>,
-        mut inbox: mpsc::UnboundedReceiver<Input>,
-    ) -> &'static str {
+        inbox: &mut mpsc::UnboundedReceiver<Input>,
+        updated: &[ModuleId],
+    ) -> Result<(), &'static str> {
+        const DELETED: &str = "a Module was deleted";
         let (changes, mut wishes) = mpsc::channel(1);
-        let (shared, modules, set, mut sets) = (self.shared, self.modules, self.set, self.modules.current.subscribe());
+        let (shared, modules, set) = (self.shared, self.modules, &Arc::clone(&self.set));
         let following = Box::pin(configs::follow(shared, (modules, set), seen, changes));
-        let replaced =
-            async { sets.wait_for(|it| !it.as_deref().is_some_and(|it| std::ptr::eq(it, set))).await.is_ok() };
-        let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
+        let mut sets = modules.current.subscribe();
+        sets.mark_changed();
         let mut configuration = self.shared.fleet.configuration();
         configuration.mark_changed();
         let conducting = async {
-            let first = wishes.recv().await?;
+            let first = wishes.recv().await.ok_or(DELETED)?;
             let mut preloading = Some(self.preload(&first));
+            Box::pin(self.start_updated(updated, seen, &first)).await;
+            let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
             let mut input = Input::Configured(first);
             loop {
-                if matches!(input, Input::Signal(ModuleId::GLOBAL, _))
-                    && let Some(values) = self.loops[&ModuleId::GLOBAL].values()
-                {
-                    self.step(Input::GlobalValues(values)).await;
-                }
-                self.step(input).await;
+                self.receive(input).await;
                 preloading.take_if(|_| self.modules.scheduler(Scheduler::is_idle) == Some(true));
                 let pause = self.clock.until(self.modules.scheduler(Scheduler::wake).flatten());
                 let is_drained = inbox.is_empty();
@@ -334,22 +319,31 @@ impl<'a> Conductor<'a> {
                     // The last signals of the old loop come first.
                     Some((module, recorded)) = ends.next(), if is_drained => {
                         if !self.restarting.remove(&module) {
-                            return Some("a reconcile loop panicked: this is a bug in Barbless");
+                            return Err("a reconcile loop panicked: this is a bug in Barbless");
                         }
                         Box::pin(self.restart(module, &seen[&module], recorded)).await;
                         ends.push(self.ended(module));
                         Input::Tick
                     }
+                    Ok(()) = sets.changed() => if Arc::ptr_eq(set, &modules.set()) { Input::Tick } else { return Ok(()) },
                     () = tokio::time::sleep(pause) => Input::Tick,
                 };
             }
         };
         tokio::select! {
-            Some(why) = conducting => why,
-            () = following => "a Module was deleted",
-            true = replaced => "a module of a repository has changed",
+            outcome = conducting => outcome,
+            () = following => Err(DELETED),
             never = Box::pin(repositories::report_unavailable(shared, modules, set)) => match never {},
         }
+    }
+
+    async fn receive(&mut self, input: Input) {
+        if matches!(input, Input::Signal(ModuleId::GLOBAL, _))
+            && let Some(values) = self.loops[&ModuleId::GLOBAL].values()
+        {
+            self.step(Input::GlobalValues(values)).await;
+        }
+        self.step(input).await;
     }
 
     async fn step(&mut self, input: Input) {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use barbless_cluster::crd::ModuleSpec;
 use barbless_domain::converge::{Graph, ModuleId, Policy, Scheduler};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
@@ -45,7 +46,7 @@ pub(crate) struct Directory {
     pub(crate) edition: Option<String>,
 }
 
-/// The modules that run together. Another set restarts all of them.
+/// The modules that run together.
 #[derive(Debug)]
 pub(crate) struct ModuleSet {
     pub(crate) graph: Arc<Graph>,
@@ -87,6 +88,28 @@ impl ModuleSet {
     /// All modules in their order, and then `global`.
     pub(crate) fn ids(&self) -> impl Iterator<Item = &ApplicationId> {
         self.packages.values().map(|(id, _)| id)
+    }
+
+    /// What the Module of one of them says.
+    pub(crate) fn spec(&self, module: ModuleId) -> ModuleSpec {
+        let (id, package) = &self.packages[&module];
+        let (weight, critical) = self.graph.get(module).map_or((0, true), |it| (it.weight.into(), it.critical));
+        ModuleSpec {
+            version: package.manifest.version.to_string(),
+            namespace: id.namespace().to_owned(),
+            weight,
+            critical,
+            repository: self.origins.get(id.name()).map(|it| it.repository.clone()),
+            digest: self.origins.get(id.name()).and_then(|it| it.digest.clone()),
+        }
+    }
+
+    /// The modules that have another origin than before. `None` if more than that differs, so that all have to restart.
+    pub(crate) fn updated_since(&self, before: &Self) -> Option<Vec<ModuleId>> {
+        let is_comparable = self.graph.has_order_of(&before.graph)
+            && (&self.unavailable, &self.doubtful_defaults) == (&before.unavailable, &before.doubtful_defaults);
+        let updated = self.graph.iter().filter(|(_, it)| self.origins.get(&it.name) != before.origins.get(&it.name));
+        is_comparable.then(|| updated.map(|(id, _)| id).collect())
     }
 
     pub(crate) fn package(&self, name: &str) -> Option<&Arc<Package>> {

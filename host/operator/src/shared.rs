@@ -28,6 +28,8 @@ pub struct Shared {
     pub fleet: Fleet,
     pub(crate) registrar: Arc<Registrar>,
     pub(crate) fence: Fence,
+    /// Cancelled once this replica no longer needs a running leader to get the machine code of the modules.
+    pub(crate) preloaded: tokio_util::sync::CancellationToken,
     /// The shard count that this process announces if it leads.
     pub(crate) shard_count: u32,
     /// The shards whose applications run here.

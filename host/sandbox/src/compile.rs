@@ -3,10 +3,11 @@
 //! The compiler runs in a child process with limits on its processor time, address space and wall-clock time, without
 //! environment and files. What it makes is kept in the cache folder.
 
+use std::borrow::Cow;
 use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
 use std::process::{ExitCode, ExitStatus, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
@@ -21,6 +22,7 @@ use wasmtime::{Engine, Strategy};
 use crate::config::Compiler;
 use crate::error::{LoadError, SandboxError, seconds};
 use crate::inspect::{self, Scan};
+use crate::javascript;
 use crate::machine;
 use crate::script;
 use crate::share::Share;
@@ -28,10 +30,12 @@ use crate::text::shown;
 
 mod cache;
 mod shared;
+pub(crate) mod transfer;
 
 use cache::Cache;
 pub(crate) use shared::Code;
 use shared::Interpreters;
+use transfer::{MachineCode, MachineCodeSource};
 
 /// Components up to this size are first tried in a small compiler, so that they do not wait behind large ones.
 const SMALL_COMPONENT_BYTES: usize = 4 << 20;
@@ -77,12 +81,15 @@ pub(crate) struct Made {
     pub(crate) script: Arc<[u8]>,
 }
 
+type Wasm = Arc<Cow<'static, [u8]>>;
+
 /// Bytes to compile, and the place for their machine code.
 struct Job {
-    wasm: Arc<Vec<u8>>,
+    wasm: Wasm,
     /// Of `wasm`, in hexadecimal.
     digest: String,
     code: Code,
+    source: Option<Arc<dyn MachineCodeSource>>,
 }
 
 /// The order to a child, one line of JSON before the component.
@@ -111,11 +118,13 @@ impl ComponentCompiler {
         wasm: Vec<u8>,
         limits: &Arc<GuestLimits>,
         share: &Share,
+        source: Option<Arc<dyn MachineCodeSource>>,
     ) -> Result<Made, LoadError> {
-        let Looked { scan, digest, script, job } = {
+        let Looked { scan, digest, script, mut job } = {
             let (tools, limits) = (Arc::clone(&self.tools), Arc::clone(limits));
             off_thread(share, move || tools.look(wasm, &limits)).await?
         };
+        job.source = source;
         let compiled = match job.code.get() {
             Some(compiled) => compiled.clone(),
             None => self.compile(&job, limits, share).await?,
@@ -140,7 +149,12 @@ impl ComponentCompiler {
         if let Some(kept) = kept {
             return Ok(kept);
         }
-        self.compile(&Job { wasm: Arc::new(wasm.to_vec()), digest, code: Code::default() }, limits, share).await
+        self.compile(&Job { wasm: Arc::new(wasm.into()), digest, code: Code::default(), source: None }, limits, share)
+            .await
+    }
+
+    pub(crate) fn export(&self, name: &str) -> Option<MachineCode> {
+        self.tools.cache.as_ref()?.export(name)
     }
 
     async fn compile(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
@@ -165,15 +179,26 @@ impl ComponentCompiler {
 
     /// Callers hold a compiler slot. So a load waits only for a running compiler, never for another namespace's queue.
     async fn compile_once(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
-        let compile = || async {
-            let artefact = self.attempt(&job.wasm, limits, share).await?;
+        let admit = |artefact: Vec<u8>| {
             let (tools, digest) = (Arc::clone(&self.tools), job.digest.clone());
-            off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
+            off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact))
+        };
+        let compile = || async {
+            if let Some(source) = &job.source
+                && let name = cache::entry_name(&job.digest, &cache::fingerprint(&self.tools.engine))
+                && let Some(artefact) = source.fetch(&name, artefact_max(limits)).await
+            {
+                match admit(artefact).await {
+                    Ok(component) => return Ok(component),
+                    Err(error) => tracing::warn!(%error, name, "fetched machine code does not load; compiling"),
+                }
+            }
+            admit(self.attempt(&job.wasm, limits, share).await?).await
         };
         job.code.get_or_try_init(compile).await.cloned()
     }
 
-    async fn attempt(&self, wasm: &Arc<Vec<u8>>, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
+    async fn attempt(&self, wasm: &Wasm, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
         match &self.compiler {
             Compiler::InProcess => {
                 let (tools, wasm) = (Arc::clone(&self.tools), Arc::clone(wasm));
@@ -219,7 +244,7 @@ impl ComponentCompiler {
         else {
             return Err(broken(std::io::Error::other("a pipe to the compiler is missing")));
         };
-        let artefact_max = limits.component_bytes.saturating_mul(GROWTH).max(ARTEFACT_MIN);
+        let artefact_max = artefact_max(limits);
         let talk = async {
             let feed = async {
                 // A child that dies early closes the pipe; its exit status tells more than that.
@@ -291,9 +316,11 @@ struct Looked {
 
 impl Tools {
     fn look(&self, mut wasm: Vec<u8>, limits: &GuestLimits) -> Result<Looked, LoadError> {
-        if let Some(whole) = crate::javascript::completed(&wasm) {
-            let digest = format!("sha256:{}", hex::encode(Sha256::digest(&wasm)));
-            return Ok(Looked { digest, ..self.look(whole, limits)? });
+        if let Some(script) = javascript::bare_script(&wasm) {
+            static DIGEST: LazyLock<String> = LazyLock::new(|| hex::encode(Sha256::digest(javascript::INTERPRETER)));
+            let scan = inspect::scan_with_script(javascript::INTERPRETER, script, limits)?;
+            let job = self.job(javascript::INTERPRETER.into(), DIGEST.clone(), self.interpreters.code(&DIGEST))?;
+            return Ok(Looked { scan, digest: digest_of(&wasm), script: script.into(), job });
         }
         let scan = inspect::scan(&wasm, limits)?;
         let split = script::split(&wasm).map(|(interpreter, source)| (interpreter.len(), Arc::<[u8]>::from(source)));
@@ -301,6 +328,16 @@ impl Tools {
         let hasher = Sha256::new_with_prefix(&wasm);
         let digest = hex::encode(hasher.clone().finalize());
         let code = if split.is_some() { self.interpreters.code(&digest) } else { Code::default() };
+        Ok(Looked {
+            scan,
+            digest: format!("sha256:{}", hex::encode(hasher.chain_update(section).finalize())),
+            script: split.map(|(_, source)| source).unwrap_or_default(),
+            job: self.job(wasm.into(), digest, code)?,
+        })
+    }
+
+    /// Takes the machine code from the cache if it is not in memory. Bytes that have to be compiled are validated.
+    fn job(&self, wasm: Cow<'static, [u8]>, digest: String, code: Code) -> Result<Job, LoadError> {
         if !code.initialized() {
             match self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest)) {
                 // It was valid when it was cached. If another load was faster, its code is used.
@@ -308,13 +345,12 @@ impl Tools {
                 None => inspect::validate(&wasm)?,
             }
         }
-        Ok(Looked {
-            scan,
-            digest: format!("sha256:{}", hex::encode(hasher.chain_update(section).finalize())),
-            script: split.map(|(_, source)| source).unwrap_or_default(),
-            job: Job { wasm: Arc::new(wasm), digest, code },
-        })
+        Ok(Job { wasm: Arc::new(wasm), digest, code, source: None })
     }
+}
+
+fn artefact_max(limits: &GuestLimits) -> u64 {
+    limits.component_bytes.saturating_mul(GROWTH).max(ARTEFACT_MIN)
 }
 
 async fn read(from: impl AsyncRead + Unpin, max: u64) -> std::io::Result<Vec<u8>> {

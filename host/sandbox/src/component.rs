@@ -14,6 +14,7 @@ use wasmtime::{Store, Strategy};
 
 use crate::binding_options;
 use crate::capability;
+use crate::compile::transfer::{MachineCode, MachineCodeSource};
 use crate::compile::{Code, ComponentCompiler};
 use crate::config::Config;
 use crate::contract::{
@@ -192,6 +193,7 @@ pub struct Sandbox {
     limits: Arc<GuestLimits>,
     share: Share,
     local: Option<local::LocalBuilds>,
+    machine_code: Option<Arc<dyn MachineCodeSource>>,
 }
 
 struct Inner {
@@ -232,7 +234,7 @@ impl Sandbox {
         let share = Pools::new(&config, resources).share("");
         let inner = Arc::new(Inner::new(config, Strategy::Cranelift, Arc::default())?);
         let limits = Arc::clone(&inner.limits);
-        Ok(Self { inner, overrides: LimitOverrides::default(), limits, share, local: None })
+        Ok(Self { inner, overrides: LimitOverrides::default(), limits, share, local: None, machine_code: None })
     }
 
     /// The same engine, permits and cache with other limits for loading and running components. These overrides replace
@@ -248,6 +250,20 @@ impl Sandbox {
     #[must_use]
     pub fn for_namespace(&self, namespace: &str) -> Self {
         Self { share: self.share.pools().share(namespace), ..self.clone() }
+    }
+
+    /// Internal. The same sandbox, which asks `source` before it compiles a component.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_machine_code_from(&self, source: Arc<dyn MachineCodeSource>) -> Self {
+        Self { machine_code: Some(source), ..self.clone() }
+    }
+
+    /// Internal. What a [`MachineCodeSource`] asks for, if the cache folder has it. Blocks while it verifies the file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn machine_code(&self, name: &str) -> Option<MachineCode> {
+        self.inner.workshop.export(name)
     }
 
     /// The share that its work counts towards.
@@ -296,7 +312,7 @@ impl Sandbox {
 
     async fn compile_and_describe(&self, wasm: Vec<u8>) -> Result<Component, LoadError> {
         let size = wasm.len() as u64;
-        let made = self.inner.workshop.make(wasm, &self.limits, &self.share).await?;
+        let made = self.inner.workshop.make(wasm, &self.limits, &self.share, self.machine_code.clone()).await?;
         let mut loaded = Loaded {
             digest: made.digest,
             size,

@@ -59,6 +59,13 @@ pub(crate) fn scan(wasm: &[u8], limits: &GuestLimits) -> Result<Scan, LoadError>
     Ok(Scan { source_lines: walk.source_lines, ..classify(walk.imports, walk.exports)? })
 }
 
+/// [`scan`] for an interpreter and a program that are not in one component.
+pub(crate) fn scan_with_script(interpreter: &[u8], source: &[u8], limits: &GuestLimits) -> Result<Scan, LoadError> {
+    bounded("bytes", (interpreter.len() + source.len()) as u64, limits.component_bytes)?;
+    bounded("bytes of script", source.len() as u64, script::SOURCE_BYTES)?;
+    scan(interpreter, limits)
+}
+
 /// Custom section in which the SDK repeats the declarations of hooks, one JSON object a line.
 const DECLARED_SECTION: &str = "barbless-hooks";
 /// Bytes of these sections that are read.

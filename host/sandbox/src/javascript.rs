@@ -27,10 +27,10 @@ pub fn without_interpreter(scripts: &[(&str, &str)]) -> Vec<u8> {
     script::attach(EMPTY_COMPONENT, program(scripts, &[]).as_bytes())
 }
 
-/// The whole component for a result of [`without_interpreter`].
-pub(crate) fn completed(component: &[u8]) -> Option<Vec<u8>> {
+/// The program in a result of [`without_interpreter`].
+pub(crate) fn bare_script(component: &[u8]) -> Option<&[u8]> {
     let (interpreter, source) = script::split(component)?;
-    (interpreter == EMPTY_COMPONENT).then(|| script::attach(INTERPRETER, source))
+    (interpreter == EMPTY_COMPONENT).then_some(source)
 }
 
 fn program(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> String {

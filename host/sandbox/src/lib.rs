@@ -37,6 +37,8 @@ mod text;
 
 pub use crate::compile::compile_main;
 #[doc(hidden)]
+pub use crate::compile::transfer::{MachineCode, MachineCodeSource};
+#[doc(hidden)]
 pub use crate::component::local::record_local_build;
 pub use crate::component::{Component, Sandbox, World};
 pub use crate::config::{Compiler, Config};

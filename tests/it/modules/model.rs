@@ -111,6 +111,10 @@ impl Model {
         }
     }
 
+    pub(super) fn forget_turn(&mut self, graph: &Graph, id: ModuleId) {
+        self.0[place(graph, id).unwrap()].turn = None;
+    }
+
     pub(super) fn input(&mut self, graph: &Graph, input: &Input) {
         let Input::Signal(id, signal) = input else { return };
         let Some(known) = place(graph, *id).map(|own| &mut self.0[own]) else { return };
@@ -188,7 +192,7 @@ fn note_who_may_go(rig: &mut Rig) {
 fn disturb(rig: &mut Rig, count: usize) {
     let name = NAMES[..count].get(rig.random.usize(..=count)).unwrap_or(&"global");
     let number = rig.random.u32(..);
-    match rig.random.u8(..10) {
+    match rig.random.u8(..11) {
         0..3 => rig.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
         3 => rig.wish(name, |it| it.desired.settings = json!({"number": number})),
         4 => rig.wish(name, |it| it.desired.settings = json!({"off": number})),
@@ -199,6 +203,7 @@ fn disturb(rig: &mut Rig, count: usize) {
         }
         7 => rig.restart(),
         8 => rig.member(name).hangs = Some("apply"),
+        9 if *name != "global" => rig.update(name),
         _ => rig.jump(rig.now.after(Duration::from_secs(u64::from(number % 12)))),
     }
 }

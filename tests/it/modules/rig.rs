@@ -145,15 +145,7 @@ impl Rig {
 
     /// The process is killed. The next one knows what is in the cluster: releases and statuses.
     pub(super) fn restart(&mut self) {
-        let intervals =
-            Intervals { lifecycle: self.policy.backoff, hooks: self.policy.backoff, ..Intervals::default() };
-        for (id, member) in &mut self.members {
-            member.app = self.loops.then(|| {
-                App::with_intervals(ApplicationId::module("modules", self.graph.name(*id)).unwrap(), intervals)
-            });
-            member.wish.desired.recorded = member.recorded.clone();
-            (member.inbox, member.flying, member.observed) = Default::default();
-        }
+        Vec::from_iter(self.members.iter().map(|(id, _)| *id)).into_iter().for_each(|id| self.replace_loop(id));
         for (_, member) in &mut self.members {
             member.registered &= member.released.is_some() || member.recorded.provides().is_some();
         }
@@ -165,6 +157,31 @@ impl Rig {
         if let Some(model) = &mut self.model {
             model.restart(&self.graph, &present);
         }
+    }
+
+    /// One module gets a new loop, as for another version.
+    pub(super) fn update(&mut self, name: &str) {
+        let id = self.graph.id(name).unwrap();
+        while let Some(input) = self.inputs.pop_front() {
+            self.conduct(input);
+        }
+        self.replace_loop(id);
+        if let Some(model) = &mut self.model {
+            model.forget_turn(&self.graph, id);
+        }
+        let desired = self.member_of(id).wish.desired.clone();
+        let outputs = self.scheduler.updated(Arc::clone(&self.graph), vec![(id, desired)], self.now);
+        self.perform(outputs);
+    }
+
+    fn replace_loop(&mut self, id: ModuleId) {
+        let intervals =
+            Intervals { lifecycle: self.policy.backoff, hooks: self.policy.backoff, ..Intervals::default() };
+        let name = ApplicationId::module("modules", self.graph.name(id)).unwrap();
+        let app = self.loops.then(|| App::with_intervals(name, intervals));
+        let member = self.member_of(id);
+        (member.app, member.wish.desired.recorded) = (app, member.recorded.clone());
+        (member.inbox, member.flying, member.observed) = Default::default();
     }
 
     pub(super) fn member(&mut self, name: &str) -> &mut Member {
@@ -255,7 +272,12 @@ impl Rig {
         if let Some(model) = &mut self.model {
             model.input(&self.graph, &input);
         }
-        for output in self.scheduler.step(input, self.now) {
+        let outputs = self.scheduler.step(input, self.now);
+        self.perform(outputs);
+    }
+
+    fn perform(&mut self, outputs: Vec<Output>) {
+        for output in outputs {
             if let Some(model) = &mut self.model {
                 model.output(&self.graph, &output, self.now);
             }

@@ -74,7 +74,7 @@ async fn an_operator_is_alive_before_it_is_ready_and_ready_without_leading() {
     for path in ["/livez", "/healthz", "/readyz/ping"] {
         program.serves(path, 200, "ok").await;
     }
-    program.serves("/readyz", 503, "[+]ping ok\n[-]informer-sync failed\n").await;
+    program.serves("/readyz", 503, "[+]ping ok\n[+]machine-code ok\n[-]informer-sync failed\n").await;
     program.serves("/readyz/nothing", 404, "no such check").await;
     answering.cancel();
     program.serves("/readyz?verbose", 200, "[+]informer-sync ok\nreadyz check passed\n").await;

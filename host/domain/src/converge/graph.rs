@@ -94,6 +94,13 @@ impl Graph {
         self.get(id).map_or(ApplicationId::GLOBAL, |it| &it.name)
     }
 
+    /// Internal. Whether each [`ModuleId`] means the same module in both.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_order_of(&self, other: &Self) -> bool {
+        self.modules.iter().map(|it| &it.name).eq(other.modules.iter().map(|it| &it.name))
+    }
+
     /// Those that run before it if they are enabled.
     pub(super) fn needs(&self, id: ModuleId) -> &[ModuleId] {
         &self.needs[id.0]

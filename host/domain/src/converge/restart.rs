@@ -1,7 +1,9 @@
 //! Replaces the loop of one module while the others keep running.
 
+use std::sync::Arc;
+
 use super::work::worker;
-use super::{Input, ModuleId, Output, Phase, QueueId, Reason, Scheduler, Task};
+use super::{Graph, Input, ModuleId, Output, Phase, QueueId, Reason, Scheduler, Task};
 use crate::effect::Cause;
 use crate::event::{Desired, Event};
 use crate::queue::{Position, Queue, Time};
@@ -11,6 +13,24 @@ impl Scheduler {
     #[must_use]
     pub fn restarted(&mut self, id: ModuleId, desired: Desired, now: Time) -> Vec<Output> {
         self.now = now;
+        self.introduce(id, desired);
+        self.step(Input::Tick, now)
+    }
+
+    /// Internal. These modules have other versions, and got new loops as for [`Self::restarted`]. None of them runs before a
+    /// converge has checked the requirements of `graph`, for which [`Graph::has_order_of`] must hold.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn updated(&mut self, graph: Arc<Graph>, modules: Vec<(ModuleId, Desired)>, now: Time) -> Vec<Output> {
+        debug_assert!(graph.has_order_of(&self.graph));
+        (self.graph, self.now) = (graph, now);
+        modules.into_iter().for_each(|(id, desired)| self.introduce(id, desired));
+        self.request_converge(Reason::KubeConfigChanged);
+        self.step(Input::Tick, now)
+    }
+
+    /// Tells a new loop what the old one knew.
+    fn introduce(&mut self, id: ModuleId, desired: Desired) {
         let module = self.modules.get(id.0).cloned();
         if module.as_ref().map_or(desired.recorded.has_begun(), |it| it.present) {
             self.tell(id, Event::Found);
@@ -34,7 +54,6 @@ impl Scheduler {
             self.main_mut().remove(|_| true);
             self.queue_startup();
         }
-        self.step(Input::Tick, now)
     }
 
     pub(super) fn queue_startup(&mut self) {

@@ -103,6 +103,13 @@ impl Endpoint {
         Sum::of(&self.token(route)) == Sum::of(&token)
     }
 
+    /// Internal. What a replica shows to another to get the machine code of this name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn machine_code_token(&self, name: &str) -> String {
+        hex::encode(&Sum::of(&(&self.key, "machine code", name)).digest[..16])
+    }
+
     fn client_config(&self, origin: &Origin, module: &str, kind: WebhookKind, name: &str) -> Value {
         let token = self.token(&Route { module: module.to_owned(), kind, name: name.to_owned() });
         let (path, bundle) =

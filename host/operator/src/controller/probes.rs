@@ -23,7 +23,12 @@ type Check = (&'static str, fn(Option<&Shared>) -> bool);
 
 const PING: Check = ("ping", |_| true);
 const LIVE: &[Check] = &[PING];
-const READY: &[Check] = &[PING, ("informer-sync", |shared| shared.is_some_and(Shared::is_ready))];
+const READY: &[Check] = &[
+    PING,
+    // A rolling update ends the old Pod once the new one is ready.
+    ("machine-code", |shared| shared.is_none_or(|it| it.is_leader() || it.preloaded.is_cancelled())),
+    ("informer-sync", |shared| shared.is_some_and(Shared::is_ready)),
+];
 
 /// The operator, once it has started. Weak, because it owns the metrics that look at it.
 #[derive(Debug, Clone, Default)]

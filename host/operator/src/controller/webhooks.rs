@@ -10,7 +10,6 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response as Http};
 use axum::{Json, Router};
-use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::limits::CONVERSION_TIMEOUT;
 use barbless_domain::reason::Code;
 use barbless_domain::webhook::WebhookKind;
@@ -20,8 +19,8 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tower::BoxError;
 
-use crate::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME};
-use crate::shared::{LEASE, Shared};
+use crate::server::SERVER_NAME;
+use crate::shared::Shared;
 
 /// Header of a request that is not passed on again.
 const FORWARDED: &str = "barbless-forwarded";
@@ -111,35 +110,9 @@ impl Webhooks {
         if let Some((_, known)) = leader.as_ref().filter(|(found, _)| found.elapsed() < LEADER_AGE) {
             return known.clone();
         }
-        let client =
-            Box::pin(self.find_leader(endpoint)).await.map_err(|error| barbless_engine::report::chain(&*error));
+        let client = Box::pin(super::leader::client(&self.shared.cluster, endpoint, CONVERSION_TIMEOUT))
+            .await
+            .map_err(|error| barbless_engine::report::chain(&*error));
         leader.insert((Instant::now(), client)).1.clone()
-    }
-
-    /// The address needs no trust: the certificate is verified.
-    async fn find_leader(&self, Endpoint { namespace, bundle, .. }: &Endpoint) -> Result<reqwest::Client, BoxError> {
-        let holder = self.shared.cluster.lease_holder(namespace, LEASE).await?;
-        let holder = holder.filter(|it| !it.identity.is_empty()).ok_or("there is no leader")?;
-        let addresses: Vec<_> = match holder.annotations.get(ADDRESS_ANNOTATION).filter(|it| !it.is_empty()) {
-            Some(address) => tokio::net::lookup_host(address).await?.collect(),
-            None => {
-                let port = holder.annotations.get(PORT_ANNOTATION).ok_or("the leader has no HTTPS server")?.parse()?;
-                let pod =
-                    ObjectRef { gvk: Gvk::parse("v1", "Pod")?, namespace: namespace.clone(), name: holder.identity };
-                let pod = self.shared.cluster.get(&pod).await?.unwrap_or_default();
-                let ip = pod["status"]["podIP"]
-                    .as_str()
-                    .ok_or("the leader is not a Pod: start it with --advertise-address")?;
-                vec![std::net::SocketAddr::new(ip.parse()?, port)]
-            }
-        };
-        // It fails if there is one already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let client = reqwest::Client::builder()
-            .tls_certs_only(reqwest::Certificate::from_pem_bundle(bundle.as_bytes())?)
-            .resolve_to_addrs(SERVER_NAME, &addresses)
-            .no_proxy()
-            .timeout(CONVERSION_TIMEOUT);
-        Ok(client.build()?)
     }
 }

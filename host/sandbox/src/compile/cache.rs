@@ -7,7 +7,7 @@
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::hash::{Hash as _, Hasher};
-use std::io::{self, Read, Write as _};
+use std::io::{self, Read, Seek as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,6 +17,7 @@ use sha2::{Digest as _, Sha256};
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
+use super::transfer::MachineCode;
 use crate::error::{LoadError, SandboxError};
 
 /// Bytes of the key, and of the digest at the end of a file.
@@ -46,8 +47,10 @@ impl Cache {
         Ok(Self { folder, key, engine: fingerprint(engine) })
     }
 
-    fn name(&self, digest: &str) -> String {
-        format!("{digest}-{}.cwasm", self.engine)
+    /// The entry that has this name in another process, if the engines are compatible and it is ours.
+    pub(crate) fn export(&self, name: &str) -> Option<MachineCode> {
+        let digest = name.split('-').next().filter(|it| it.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+        (entry_name(digest, &self.engine) == name).then(|| self.verified(name).ok()?)?
     }
 
     fn mac(&self, name: &str) -> Hmac<Sha256> {
@@ -59,11 +62,11 @@ impl Cache {
 
     /// Loads an entry if it is there and ours.
     pub(crate) fn load(&self, engine: &Engine, digest: &str) -> Option<Component> {
-        let name = self.name(digest);
+        let name = entry_name(digest, &self.engine);
         let path = self.folder.join(&name);
-        match self.verify(&name, &path) {
-            Ok(true) => {}
-            Ok(false) => {
+        match self.verified(&name) {
+            Ok(Some(_)) => {}
+            Ok(None) => {
                 tracing::warn!(file = name, "a cached component is corrupt or has a foreign signature; recompiling");
                 return None;
             }
@@ -80,11 +83,12 @@ impl Cache {
         loaded.map_err(|error| tracing::warn!(file = name, "a compiled component does not load: {error:#}")).ok()
     }
 
-    fn verify(&self, name: &str, path: &Path) -> io::Result<bool> {
-        let mut file = File::open(path)?;
+    /// The content of an entry, if its keyed digest is right.
+    fn verified(&self, name: &str) -> io::Result<Option<MachineCode>> {
+        let mut file = File::open(self.folder.join(name))?;
         let meta = file.metadata()?;
         let Some(content) = meta.len().checked_sub(KEY_BYTES as u64).filter(|_| meta.is_file()) else {
-            return Ok(false);
+            return Ok(None);
         };
         let mut mac = self.mac(name);
         let mut buffer = vec![0; 64 * 1024];
@@ -97,12 +101,13 @@ impl Cache {
         }
         let mut found = [0; KEY_BYTES];
         file.read_exact(&mut found)?;
-        Ok(mac.verify_slice(&found).is_ok())
+        file.rewind()?;
+        Ok(mac.verify_slice(&found).is_ok().then(|| file.take(content)))
     }
 
     /// Writes an entry.
     fn store(&self, digest: &str, artefact: &[u8]) -> io::Result<PathBuf> {
-        let name = self.name(digest);
+        let name = entry_name(digest, &self.engine);
         let mut mac = self.mac(&name);
         mac.update(artefact);
         let path = self.folder.join(name);
@@ -137,6 +142,11 @@ impl Cache {
     }
 }
 
+/// The name of a component's machine code for an engine with this [`fingerprint`].
+pub(super) fn entry_name(digest: &str, fingerprint: &str) -> String {
+    format!("{digest}-{fingerprint}.cwasm")
+}
+
 /// Keeps what was just compiled, and loads it.
 pub(crate) fn admit(
     engine: &Engine,
@@ -156,7 +166,8 @@ pub(crate) fn admit(
         }
     }
     #[expect(unsafe_code, reason = "the bytes come from our own compiler")]
-    // SAFETY: the bytes were made a moment ago by our own compiler, in this process or in a child that runs our code.
+    // SAFETY: the bytes were made by our own compiler: in this process, in a child that runs our code, or in a replica that
+    // a `MachineCodeSource` has authenticated.
     let loaded = unsafe { Component::deserialize(engine, artefact) };
     loaded.map_err(|error| LoadError::Engine { source: error.into() })
 }
@@ -232,7 +243,7 @@ impl Drop for Temporary {
 }
 
 /// Digest of everything that code of this engine depends on.
-fn fingerprint(engine: &Engine) -> String {
+pub(super) fn fingerprint(engine: &Engine) -> String {
     struct Sha(Sha256);
     impl Hasher for Sha {
         fn write(&mut self, bytes: &[u8]) {

@@ -4,6 +4,7 @@ use barbless_cluster::crd;
 
 use super::sources::add_repository;
 use super::*;
+use crate::modules::standby::{starts, witnessed};
 use crate::modules::{Site, converged, module};
 
 /// The module `db`, whose ConfigMap shows `word`.
@@ -17,7 +18,8 @@ fn db(version: &str, word: &str) -> PackageSource {
 
 fn list(site: &Site, repository: &str, version: Option<&str>) {
     let modules = Vec::from_iter(version.map(|it| json!({"name": "db", "repository": repository, "version": it})));
-    let text = json!({"kind": "OperatorConfiguration", "modules": modules}).to_string();
+    let grants = json!([{"modules": ["watched"], "asRequested": true}]);
+    let text = json!({"kind": "OperatorConfiguration", "modules": modules, "grants": grants}).to_string();
     std::fs::write(site.stage.path("next.yaml"), text).unwrap();
     std::fs::rename(site.stage.path("next.yaml"), site.stage.path("config.yaml")).unwrap();
 }
@@ -76,6 +78,49 @@ async fn a_module_is_updated_without_a_restart_and_no_mistake_removes_it() {
     converged(&operator).await;
     assert!(before.iter().all(Value::is_string) && uids().await == before);
     stage.delete("web").await;
+    operator.stop().await;
+    remove_repository(&site, name).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_first() {
+    let Some(registry) = Registry::start().await else { return };
+    let site = Site::new().await;
+    let name = &format!("u-{}", site.stage.api.namespace());
+    site.put("modules/watched", &witnessed("watched"));
+    let unmet = db("3.0.0", "third");
+    let manifest = String::from_utf8_lossy(unmet.get("module.yaml").unwrap()) + "requirements: {kubernetes: '>= 99'}";
+    let unmet = unmet.clone().with("module.yaml", &manifest);
+    for source in [db("1.0.0", "first"), db("2.0.0", "second"), unmet] {
+        registry.push(&source, "").await;
+    }
+    add_repository(&site.stage, name, json!({"registry": registry.spec()})).await;
+    list(&site, name, Some("1.0.0"));
+    let operator = site.operator(&[]).await;
+    site.shows("db", "word", json!("first")).await;
+    site.ready("watched").await;
+    converged(&operator).await;
+    let before = starts(&site).await;
+
+    for (version, word) in [("2.0.0", "second"), ("1.0.0", "first")] {
+        list(&site, name, Some(version));
+        site.shows("db", "word", json!(word)).await;
+        let is_ready =
+            |it: &Value| it["status"].to_string().contains(version) && condition(it, "Ready") == "True/Ready";
+        assert_eq!(site.until(crd::gvk("Module"), "", "db", is_ready).await["spec"]["version"], version);
+        converged(&operator).await;
+    }
+    // The other module still follows its ModuleConfig.
+    site.configure("watched", json!({"settings": {"word": "later"}, "version": 1})).await;
+    site.shows("watched", "word", json!("later")).await;
+
+    list(&site, name, Some("3.0.0"));
+    reports(&site, ">= 99").await;
+    converged(&operator).await;
+    let id = barbless_domain::identity::ApplicationId::module(&site.namespace(), "db").unwrap();
+    let history = site.stage.cluster.release_history(&id).await.unwrap();
+    assert!(history.iter().all(|it| it.package.1 != "3.0.0"));
+    assert_eq!((before, starts(&site).await), (1, 1));
     operator.stop().await;
     remove_repository(&site, name).await;
 }

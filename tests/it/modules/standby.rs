@@ -1,0 +1,107 @@
+//! A replica that does not lead has the modules compiled before it takes over.
+
+use std::path::PathBuf;
+
+use barbless_cluster::TrustStore;
+use barbless_domain::webhook::registration::{Endpoint, Origin};
+
+use super::*;
+
+const HTTPS: &str = "--secure-listen=127.0.0.1:0";
+const COMPILER: &str = env!("CARGO_BIN_EXE_barbless");
+const NO_COMPILER: &str = "/bin/false";
+
+/// A module whose hooks leave a ConfigMap for each run.
+pub(crate) fn witnessed(name: &str) -> PackageSource {
+    let permissions = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [create]}]";
+    with_guest(module(name, permissions), "witness", &[])
+}
+
+/// How often the onStartup hook of [`witnessed`] has run.
+pub(crate) async fn starts(site: &Site) -> usize {
+    let kind = Gvk::parse("v1", "ConfigMap").unwrap();
+    let marks = site.stage.cluster.list(&kind, Some(&site.namespace()), "witness").await.unwrap();
+    marks.iter().filter(|it| it["metadata"]["labels"]["witness"].as_str().unwrap().ends_with("onStartup")).count()
+}
+
+/// An operator with a cache folder of its own.
+async fn replica(site: &Site, name: &str, compiler: &str, flags: &[&str]) -> Operating {
+    let stage = &site.stage;
+    let sandbox = barbless::app::sandbox_with(PathBuf::from(compiler), Some(stage.path(name))).unwrap();
+    let own = [format!("--modules={}", stage.path("platform").display()), format!("--identity={name}")];
+    let flags = [&[&own[0], &own[1], "--module-retry-first=1s"], flags].concat();
+    stage.operator_with(stage.api.seen_by_the_program(stage.api.router()), sandbox, &flags).await
+}
+
+/// Waits until a replica has machine code, and gives its file.
+async fn compiled(site: &Site, replica: &str) -> PathBuf {
+    eventually("machine code", async || {
+        let mut files = std::fs::read_dir(site.stage.path(replica)).unwrap().map(|it| it.unwrap().path());
+        files.find(|it| it.extension().is_some_and(|it| it == "cwasm")).ok_or_else(String::new)
+    })
+    .await
+}
+
+async fn takes_over(site: &Site, leader: Operating, standby: Operating) {
+    let before = starts(site).await;
+    leader.stop().await;
+    eventually("onStartup", async || (starts(site).await > before).then_some(()).ok_or_else(String::new)).await;
+    converged(&standby).await;
+    standby.stop().await;
+}
+
+async fn site_with_leader(flags: &[&str]) -> (Site, Operating) {
+    let site = Site::new().await;
+    site.put("modules/watched", &witnessed("watched"));
+    let leader = replica(&site, "first", COMPILER, flags).await;
+    site.ready("watched").await;
+    converged(&leader).await;
+    (site, leader)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_that_cannot_compile_gets_its_machine_code_from_the_leader() {
+    let (site, leader) = site_with_leader(&[HTTPS]).await;
+    let standby = replica(&site, "second", NO_COMPILER, &[HTTPS]).await;
+    assert_eq!(compiled(&site, "second").await.file_name(), compiled(&site, "first").await.file_name());
+    takes_over(&site, leader, standby).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_compiles_ahead_if_the_leader_is_out_of_reach() {
+    let (site, leader) = site_with_leader(&[]).await;
+    let standby = replica(&site, "second", COMPILER, &[HTTPS]).await;
+    compiled(&site, "second").await;
+    assert!(!standby.shared.is_leader());
+    takes_over(&site, leader, standby).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_replica_gets_machine_code_and_only_what_the_leader_compiled() {
+    let (site, leader) = site_with_leader(&[HTTPS]).await;
+    let (file, namespace) = (compiled(&site, "first").await, site.stage.api.namespace());
+    let keys = TrustStore::new(site.stage.cluster.clone(), namespace, None).keys().await.unwrap();
+    let key = serde_json::from_slice::<Value>(&keys.document).unwrap()[0]["webhook_key"].as_str().unwrap().to_owned();
+    let endpoint =
+        Endpoint { namespace: String::new(), origin: Origin::Url(String::new()), bundle: String::new(), key };
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true).build().unwrap();
+    let address = leader.shared.config.https.secure_listen.unwrap();
+    let get = async |name: &str, token_of: &str| {
+        let request = client.get(format!("https://{address}/machine-code/{}", name.replace('/', "%2F")));
+        request.bearer_auth(endpoint.machine_code_token(token_of)).send().await.unwrap()
+    };
+    let (name, mut stored) = (file.file_name().unwrap().to_str().unwrap(), std::fs::read(&file).unwrap());
+    assert_eq!(get(name, name).await.bytes().await.unwrap(), stored[..stored.len() - 32]);
+    assert_eq!(get(name, "key").await.status(), 401);
+    let of_another_cpu = name.replace(".cwasm", "0.cwasm");
+    for other in ["key", &format!("../first/{name}"), &of_another_cpu] {
+        assert_eq!(get(other, other).await.status(), 404, "{other}");
+    }
+    // Replaced, since the leader has the file mapped.
+    stored[5000] ^= 1;
+    std::fs::write(site.stage.path("altered"), stored).unwrap();
+    std::fs::rename(site.stage.path("altered"), &file).unwrap();
+    assert_eq!(get(name, name).await.status(), 404);
+    leader.stop().await;
+}
