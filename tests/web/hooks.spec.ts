@@ -72,4 +72,5 @@ test("a run shows its requests, a limit that it nears, and what was not kept", a
   await page.reload();
   await expect(region(page, "Values")).toContainText(/input was not kept.*Hello, world!/s);
   await expect(page.getByRole("button", { name: "Replay" })).toBeDisabled();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
 });

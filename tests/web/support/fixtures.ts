@@ -46,9 +46,11 @@ export const test = base.extend<{ workspace: Workspace }, { cluster: Cluster; ui
     expect(problems).toEqual([]);
   },
 
-  workspace: async ({}, use, info) => {
+  workspace: async ({ page }, use, info) => {
     const workspace = new Workspace();
     await use(workspace);
+    // An open page would report that its server is gone.
+    await page.close();
     await workspace.remove();
     if (info.status !== info.expectedStatus) console.log(workspace.output.slice(-4000));
   },
