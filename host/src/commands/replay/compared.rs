@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::Operation;
 use barbless_domain::run::{LogLine, Measurement, RunEnd, RunInput, RunOutcome, RunRecord, ValuesChange};
 use barbless_engine::redaction::secrets::Secrets;
@@ -40,9 +41,14 @@ impl Trace {
     /// Of a replay, with what the host does to the operations of a run before it records them: those of a failed run
     /// are kept only if they are for that case, and one without a namespace gets that of the application.
     pub(super) fn of_outcome(outcome: &RunOutcome, record: &RunRecord) -> Self {
-        let wanted = outcome.effects(&record.hook).operations.into_iter();
+        let wanted = match record.trigger {
+            // None of them reaches the cluster, and all are recorded.
+            Trigger::Lifecycle(Stage::AfterRender) => outcome.operations.iter().collect(),
+            _ => outcome.effects(&record.hook).operations,
+        };
         let own = &record.input.instance.namespace;
         let operations = wanted
+            .into_iter()
             .enumerate()
             .map(|(index, operation)| match record.operations.get(index) {
                 // Refused operations are recorded as they were asked for.

@@ -108,3 +108,13 @@ async fn a_plan_does_not_fail_on_an_object_that_a_waiting_hook_replaces() {
     let plan = run(&stage, "upgrade web web --attach resize.yaml --no-operator --dry-run", 0).await;
     assert!(plan.contains("not yet: replacing StatefulSet db"), "{plan}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_that_edits_and_then_fails_replays_identically() {
+    let stage = Stage::new().await;
+    write_files(&stage);
+    let body = "hook('a', { afterRender: 1 }, (ctx) => { ctx.patches.createOrUpdate(ctx.rendered()[0]); throw new Error('late'); });";
+    std::fs::write(stage.path("late.ts"), script(body)).unwrap();
+    assert!(run(&stage, "dev web --once --attach late.ts --data-dir data", 1).await.contains("late"));
+    assert!(run(&stage, "replay 1 --data-dir data", 0).await.contains("identical"));
+}
