@@ -19,11 +19,11 @@ use barbless_cluster::Cluster;
 use barbless_template::Files;
 use clap::Parser;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, PostParams};
-use process::{megabytes, start_operator, write};
+use process::{cpu_seconds, megabytes, start_operator, write};
 use serde_json::{Value, json};
 
 /// Changes of settings that are measured.
-const CHANGES: usize = 41;
+const CHANGES: usize = 40;
 /// Each instance has a Service and a Deployment, and the release has one ConfigMap.
 const TEMPLATE: &str = "
 apiVersion: v1
@@ -56,7 +56,7 @@ struct Arguments {
     #[arg(long)]
     chart: Option<PathBuf>,
     /// How many times that chart is in the release.
-    #[arg(long, default_value_t = 40)]
+    #[arg(long, default_value_t = 100)]
     copies: usize,
     /// Applications whose memory is measured; 0 leaves that out.
     #[arg(long, default_value_t = 1000)]
@@ -140,23 +140,25 @@ async fn with_operator<T>(chart: &Files, specs: Vec<Value>, measure: impl AsyncF
     measure(&cluster, &operator.id().unwrap().to_string()).await
 }
 
-/// The CPU milliseconds of the living threads of a process, once it is idle.
+/// The CPU milliseconds of a process, once it is idle.
 async fn settled_cpu(process: &str) -> f64 {
-    let read = || -> f64 {
-        let threads = std::fs::read_dir(format!("/proc/{process}/task")).unwrap().flatten();
-        let times = threads.filter_map(|it| std::fs::read_to_string(it.path().join("schedstat")).ok());
-        times.map(|it| it.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e6).sum()
-    };
     loop {
-        let before = read();
-        tokio::time::sleep(Duration::from_millis(150)).await;
-        if read() - before < 1.0 {
-            return read();
+        let before = cpu_seconds(process);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        if cpu_seconds(process) <= before {
+            return before * 1000.0;
         }
     }
 }
 
-/// The median milliseconds of a render, and of a change in each of three applications. They take turns, so that a slow
+/// The mean of the middle half. A median could be no finer than the 10 ms in which the kernel reports CPU time.
+fn typical(mut times: Vec<f64>) -> f64 {
+    times.sort_by(f64::total_cmp);
+    let middle = &times[CHANGES / 4..CHANGES - CHANGES / 4];
+    middle.iter().sum::<f64>() / middle.len() as f64
+}
+
+/// The typical milliseconds of a render, and of a change in each of three applications. They take turns, so that a slow
 /// minute of the machine affects all of them. No template uses the setting, so a change renders once and applies nothing.
 async fn cpu_per_change(chart: &Files, cluster: &Cluster, operator: &str) -> [f64; 4] {
     let mut times = [const { Vec::new() }; 4];
@@ -176,7 +178,7 @@ async fn cpu_per_change(chart: &Files, cluster: &Cluster, operator: &str) -> [f6
     let object = api.get(id.name()).await.unwrap();
     let runs = object.data["status"]["recentRuns"].as_array().unwrap().iter().filter_map(|it| it["id"].as_u64()).max();
     assert_eq!((runs.unwrap() + CHANGES as u64 / 2) / CHANGES as u64, 2, "each script runs once for each change");
-    times.map(|mut times| *times.select_nth_unstable_by(CHANGES / 2, f64::total_cmp).1)
+    times.map(typical)
 }
 
 async fn print_cpu(chart: &Files) {

@@ -36,8 +36,8 @@ pub(super) const EXCHANGES: &str = "exchanges ";
 pub(super) const PROCESS_OPTIONS: &str = "process-options ";
 /// A snapshot up to this size is not compressed: setting up the compressor would cost more than the run.
 const UNPACKED_BYTES: usize = 2048;
-/// Memory for pages of the file; the library takes 1 GiB unless told.
-const CACHE_BYTES: usize = 16 * 1024 * 1024;
+/// Memory for pages of the file; the library takes 1 GiB unless told. The kernel caches the rest.
+const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 /// The key of a record.
 pub(super) fn key(application: &str, id: u64) -> String {
