@@ -100,7 +100,9 @@ async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_firs
     site.shows("db", "word", json!("first")).await;
     site.ready("watched").await;
     converged(&operator).await;
+    // Twice, if the operator has started the modules before it found the repository.
     let before = starts(&site).await;
+    assert!(before > 0);
 
     for (version, word) in [("2.0.0", "second"), ("1.0.0", "first")] {
         list(&site, name, Some(version));
@@ -120,7 +122,7 @@ async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_firs
     let id = barbless_domain::identity::ApplicationId::module(&site.namespace(), "db").unwrap();
     let history = site.stage.cluster.release_history(&id).await.unwrap();
     assert!(history.iter().all(|it| it.package.1 != "3.0.0"));
-    assert_eq!((before, starts(&site).await), (1, 1));
+    assert_eq!(starts(&site).await, before);
     operator.stop().await;
     remove_repository(&site, name).await;
 }
