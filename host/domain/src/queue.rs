@@ -235,7 +235,17 @@ impl<T> Queue<T> {
     /// The place of the first task that may start now. One that waits for its moment, or that is not `free` to start, lets
     /// those behind it pass; one that failed does as [`OnFailure`] says.
     pub fn find(&self, now: Time, free: impl Fn(&T) -> bool) -> Option<usize> {
-        self.candidates().position(|entry| entry.not_before <= now && free(&entry.task))
+        self.find_passing(now, free, |_| false)
+    }
+
+    /// Like [`Self::find`], but a failed task that is `stuck`, and so cannot be repeated, does not hold the queue.
+    pub(crate) fn find_passing(
+        &self,
+        now: Time,
+        free: impl Fn(&T) -> bool,
+        stuck: impl Fn(&T) -> bool,
+    ) -> Option<usize> {
+        self.candidates(stuck).position(|entry| entry.not_before <= now && free(&entry.task))
     }
 
     /// Brings a task that was found to the front.
@@ -254,15 +264,20 @@ impl<T> Queue<T> {
     /// When [`Self::find`] finds something, if nothing else changes.
     #[must_use]
     pub fn picks_at(&self, free: impl Fn(&T) -> bool) -> Option<Time> {
-        self.candidates().filter(|entry| free(&entry.task)).map(|entry| entry.not_before).min()
+        self.picks_at_passing(free, |_| false)
+    }
+
+    /// When [`Self::find_passing`] finds something, if nothing else changes.
+    pub(crate) fn picks_at_passing(&self, free: impl Fn(&T) -> bool, stuck: impl Fn(&T) -> bool) -> Option<Time> {
+        self.candidates(stuck).filter(|entry| free(&entry.task)).map(|entry| entry.not_before).min()
     }
 
     /// The tasks that may be next: none while one is under way, and none behind one that holds the queue.
-    fn candidates(&self) -> impl Iterator<Item = &Entry<T>> {
+    fn candidates(&self, stuck: impl Fn(&T) -> bool) -> impl Iterator<Item = &Entry<T>> {
         let mut open = self.is_idle();
         self.entries.iter().take_while(move |entry| {
             let reached = open;
-            open &= !self.on_failure.blocks(entry.failures);
+            open &= !self.on_failure.blocks(entry.failures) || stuck(&entry.task);
             reached
         })
     }

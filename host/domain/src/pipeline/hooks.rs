@@ -162,7 +162,11 @@ impl App {
 
     /// The task of a queue that may start now; it is the head then.
     fn pick_hook(&mut self, queue: &str, busy: &Busy, now: Time) -> Option<HookTask> {
-        let place = self.hooks.get(queue)?.find(now, |task| self.is_free(task, busy))?;
+        let place = self.hooks.get(queue)?.find_passing(
+            now,
+            |task| self.is_free(task, busy),
+            |task| self.lacks_snapshot(task),
+        )?;
         self.hooks.get_mut(queue)?.bring(place).map(|head| head.task.clone())
     }
 
@@ -198,7 +202,13 @@ impl App {
     fn is_free(&self, task: &HookTask, busy: &Busy) -> bool {
         looked();
         let early = matches!(task.trigger, Trigger::Events(_)) && busy.synchronising.contains(&task.hook);
-        !early && !busy.running.contains(&task.hook) && self.degraded(&task.hook).is_none()
+        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task)
+    }
+
+    /// Whether a task waits for a snapshot. It lets others pass even if it has failed: a run that is under way when a snapshot
+    /// is lost fails for that reason, and another hook of the queue may be what repairs the snapshot.
+    fn lacks_snapshot(&self, task: &HookTask) -> bool {
+        self.degraded(&task.hook).is_some()
     }
 
     pub(super) fn is_running_in_queue(&self, hook: &str) -> bool {
@@ -211,7 +221,10 @@ impl App {
         let mut idle = self.hooks.values().filter(|queue| queue.is_idle()).peekable();
         idle.peek().filter(|_| !self.are_hooks_held())?;
         let busy = self.busy();
-        idle.filter_map(|queue| queue.picks_at(|task| self.is_free(task, &busy))).min()
+        idle.filter_map(|queue| {
+            queue.picks_at_passing(|task| self.is_free(task, &busy), |task| self.lacks_snapshot(task))
+        })
+        .min()
     }
 
     /// Whether an operator wants a hook not to run.

@@ -355,6 +355,28 @@ fn what_was_wrong_with_bindings_that_could_not_start_is_forgotten_with_them() {
 }
 
 #[test]
+fn a_failed_hook_that_waits_for_its_snapshot_does_not_hold_its_queue() {
+    for is_reported_first in [true, false] {
+        let mut world = installed();
+        world.send(changed("a", "first"));
+        if is_reported_first {
+            world.send(state_of(Some("the filter failed")));
+        }
+        world.fail("HookFailed");
+        world.send(due("b"));
+        world.send(state_of(Some("the filter failed")));
+        assert_eq!(world.take_log(), ["event a", "schedule b"]);
+        world.answer();
+
+        // Once it can be repeated, it is first again.
+        world.send(state_of(None));
+        world.send(due("b"));
+        world.settle();
+        assert_eq!(world.take_log(), ["event a", "schedule b"]);
+    }
+}
+
+#[test]
 fn a_removal_does_not_wait_for_snapshots_that_cannot_be_had() {
     let mut world = World::new();
     world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
