@@ -42,6 +42,7 @@ mod folders;
 pub mod image;
 pub mod layout;
 mod memory;
+mod oci;
 pub(crate) mod offers;
 pub mod pull;
 pub mod push;

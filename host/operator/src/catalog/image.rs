@@ -4,14 +4,11 @@ use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
-use oci_client::manifest::{
-    IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE, IMAGE_DOCKER_LAYER_TAR_MEDIA_TYPE,
-    IMAGE_LAYER_GZIP_MEDIA_TYPE, IMAGE_LAYER_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE, OciDescriptor, OciManifest,
-};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::archive;
+use super::oci;
 
 /// Bytes of a manifest, an index or a list of tags: what the distribution specification expects registries to take.
 pub const DOCUMENT_BYTES: u64 = 4 * 1024 * 1024;
@@ -25,11 +22,11 @@ const PROVENANCE_LAYER: &str = "application/vnd.cncf.helm.chart.provenance.v1.pr
 const LAYER_TYPES: [&str; 7] = [
     CHART_LAYER,
     PROVENANCE_LAYER,
-    "application/vnd.oci.image.layer.v1.tar+zstd",
-    IMAGE_LAYER_GZIP_MEDIA_TYPE,
-    IMAGE_LAYER_MEDIA_TYPE,
-    IMAGE_DOCKER_LAYER_GZIP_MEDIA_TYPE,
-    IMAGE_DOCKER_LAYER_TAR_MEDIA_TYPE,
+    oci::LAYER_ZSTD,
+    oci::LAYER_GZIP,
+    oci::LAYER_TAR,
+    oci::DOCKER_LAYER_GZIP,
+    oci::DOCKER_LAYER_TAR,
 ];
 
 /// A part of an image.
@@ -94,12 +91,12 @@ impl Image {
         let config = config.to_string().into_bytes();
         within_bounds(1, (layer.len() + config.len()) as u64)?;
         let manifest = json!({
-            "schemaVersion": 2, "mediaType": OCI_IMAGE_MEDIA_TYPE, "config": descriptor(IMAGE_CONFIG_MEDIA_TYPE, &config),
-            "layers": [descriptor(IMAGE_LAYER_GZIP_MEDIA_TYPE, &layer)],
+            "schemaVersion": 2, "mediaType": oci::MANIFEST, "config": descriptor(oci::CONFIG, &config),
+            "layers": [descriptor(oci::LAYER_GZIP, &layer)],
         });
         Ok(Self {
             manifest: manifest.to_string().into_bytes(),
-            media_type: OCI_IMAGE_MEDIA_TYPE.to_owned(),
+            media_type: oci::MANIFEST.to_owned(),
             blobs: vec![config, layer],
         })
     }
@@ -108,12 +105,10 @@ impl Image {
     pub(super) async fn manifest(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Vec<u8>, String), Failure> {
         let mut manifest = verified(store, path, root).await?;
         let root = digest(&manifest);
-        if let OciManifest::ImageIndex(index) = parse(&manifest)? {
-            // Not the platform of this machine: all replicas must see the same files.
-            let entry = oci_client::client::linux_amd64_resolver(&index.manifests)
-                .or_else(|| index.manifests.iter().find(|it| it.platform.is_none()).map(|it| it.digest.clone()))
-                .ok_or_else(|| bad("its index has no entry for linux/amd64 or for any platform"))?;
-            manifest = verified(store, path, Part::Manifest(&entry)).await?;
+        if let oci::Document::Index(index) = parse(&manifest)? {
+            let entry =
+                index.entry().ok_or_else(|| bad("its index has no entry for linux/amd64 or for any platform"))?;
+            manifest = verified(store, path, Part::Manifest(&entry.digest)).await?;
         }
         Ok((manifest, root))
     }
@@ -121,7 +116,7 @@ impl Image {
     /// Reads the image of a tag or a digest. Also gives the digest of what was asked for, which may be an index.
     pub async fn read(store: &impl Store, path: &str, root: Part<'_>) -> Result<(Self, String), Failure> {
         let (manifest, root) = Self::manifest(store, path, root).await?;
-        let OciManifest::Image(parsed) = parse(&manifest)? else {
+        let oci::Document::Manifest(parsed) = parse(&manifest)? else {
             return Err(bad("its index points to another index"));
         };
         if let Some(layer) = parsed.layers.iter().find(|it| !LAYER_TYPES.contains(&it.media_type.as_str())) {
@@ -130,23 +125,19 @@ impl Image {
                 layer.media_type
             )));
         }
-        let size = |blob: &OciDescriptor| u64::try_from(blob.size).unwrap_or(u64::MAX);
-        within_bounds(
-            parsed.layers.len(),
-            parsed.layers.iter().map(size).fold(size(&parsed.config), u64::saturating_add),
-        )?;
+        let bytes = parsed.layers.iter().map(oci::Descriptor::size).fold(parsed.config.size(), u64::saturating_add);
+        within_bounds(parsed.layers.len(), bytes)?;
         let mut blobs = Vec::new();
-        // The `urls` of a descriptor are never followed.
         for blob in std::iter::once(parsed.config).chain(parsed.layers) {
-            blobs.push(verified(store, path, Part::Blob(&blob.digest, size(&blob))).await?);
+            blobs.push(verified(store, path, Part::Blob(&blob.digest, blob.size())).await?);
         }
-        let media_type = parsed.media_type.unwrap_or_else(|| OCI_IMAGE_MEDIA_TYPE.to_owned());
+        let media_type = parsed.media_type.unwrap_or_else(|| oci::MANIFEST.to_owned());
         Ok((Self { manifest, media_type, blobs }, root))
     }
 
     /// The archive of a chart that `helm push` has stored.
     pub fn chart_archive(&self) -> Option<&[u8]> {
-        let OciManifest::Image(manifest) = parse(&self.manifest).ok()? else { return None };
+        let oci::Document::Manifest(manifest) = parse(&self.manifest).ok()? else { return None };
         let position = manifest.layers.iter().position(|layer| layer.media_type == CHART_LAYER)?;
         self.blobs.get(position + 1).map(Vec::as_slice)
     }
@@ -161,7 +152,7 @@ impl Image {
     }
 }
 
-fn parse(manifest: &[u8]) -> Result<OciManifest, Failure> {
+fn parse(manifest: &[u8]) -> Result<oci::Document, Failure> {
     serde_json::from_slice(manifest).map_err(|_| bad("its manifest is neither an OCI image manifest nor an index"))
 }
 

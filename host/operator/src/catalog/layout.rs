@@ -11,10 +11,10 @@ use barbless_domain::package::MANIFEST;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
-use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_REF_NAME as REF_NAME;
 use serde_json::{Value, json};
 
 use super::image::{DOCUMENT_BYTES, Image, Part, Store, descriptor, digest, hex_of};
+use super::oci::REF_NAME;
 use super::signature::Signature;
 
 const MARKER: &str = "oci-layout";

@@ -14,15 +14,13 @@ use barbless_domain::catalogue::retry::{self, Next};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
 use barbless_engine::report::chain;
-use oci_client::manifest::{
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
-};
 use reqwest::{Method, Response, StatusCode, Url, header};
 use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::image::{DOCUMENT_BYTES, Part, Store, digest};
 use super::locked;
+use super::oci;
 use super::reach::{Reach, literal};
 
 /// Reason of the failure for what a registry does not have.
@@ -312,13 +310,7 @@ impl Registry {
     /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
     async fn follow(&self, request: &Request<'_>, login: Option<&Login>) -> Result<Response, Failure> {
         let Request { ref method, url: first, content } = *request;
-        let accepted = [
-            OCI_IMAGE_MEDIA_TYPE,
-            OCI_IMAGE_INDEX_MEDIA_TYPE,
-            IMAGE_MANIFEST_MEDIA_TYPE,
-            IMAGE_MANIFEST_LIST_MEDIA_TYPE,
-            "*/*",
-        ];
+        let accepted = [oci::MANIFEST, oci::INDEX, oci::DOCKER_MANIFEST, oci::DOCKER_INDEX, "*/*"];
         let mut url = first.clone();
         for _ in 0..=REDIRECTS {
             if let Some(why) = self.reach.objection(&url) {

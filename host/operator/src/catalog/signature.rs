@@ -7,10 +7,10 @@ use barbless_domain::catalogue::signature::SIGN_PREDICATE;
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
-use oci_client::manifest::OCI_IMAGE_MEDIA_TYPE;
 use serde_json::Value;
 
 use super::image::{Image, Part, Store, verified};
+use super::oci;
 use super::scan::or_none;
 
 mod crypto;
@@ -108,7 +108,7 @@ impl Signature {
         for blob in described {
             blobs.push(verified(store, path, Part::Blob(text_of(&blob["digest"]), size(blob))).await?);
         }
-        let media_type = manifest["mediaType"].as_str().unwrap_or(OCI_IMAGE_MEDIA_TYPE).to_owned();
+        let media_type = manifest["mediaType"].as_str().unwrap_or(oci::MANIFEST).to_owned();
         Ok(Some(Self { image: Image { manifest: bytes, media_type, blobs }, manifest }))
     }
 

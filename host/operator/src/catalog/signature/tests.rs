@@ -40,7 +40,7 @@ impl FakeRegistry {
                 (registry.add(EMPTY_TYPE, b"{}"), registry.add(BUNDLE, bundle.to_string().as_bytes()));
             let manifest =
                 json!({"artifactType": BUNDLE, "config": config, "layers": [layer], "subject": {"digest": IMAGE}});
-            let entry = registry.add(OCI_IMAGE_MEDIA_TYPE, manifest.to_string().as_bytes());
+            let entry = registry.add(oci::MANIFEST, manifest.to_string().as_bytes());
             registry.referrers.push(entry);
         }
         registry

@@ -2,11 +2,11 @@
 
 use barbless_domain::event::Failure;
 use barbless_engine::format::list;
-use oci_client::manifest::OCI_IMAGE_INDEX_MEDIA_TYPE;
 use serde_json::{Value, json};
 
 use super::{Signature, index_tag, signature_tag};
 use crate::catalog::image::{Image, Part, Store, descriptor, digest};
+use crate::catalog::oci;
 use crate::catalog::scan::or_none;
 
 /// The images to upload in this order, each with its tag or digest.
@@ -29,9 +29,8 @@ pub(in crate::catalog) async fn uploads(
             entry
         });
         let all = union(list(&index["manifests"]), entries, |it| it["digest"].clone());
-        (index["schemaVersion"], index["mediaType"], index["manifests"]) =
-            (json!(2), json!(OCI_IMAGE_INDEX_MEDIA_TYPE), all);
-        let (manifest, media_type) = (index.to_string().into_bytes(), OCI_IMAGE_INDEX_MEDIA_TYPE.to_owned());
+        (index["schemaVersion"], index["mediaType"], index["manifests"]) = (json!(2), json!(oci::INDEX), all);
+        let (manifest, media_type) = (index.to_string().into_bytes(), oci::INDEX.to_owned());
         uploads.push((tag, Image { manifest, media_type, blobs: Vec::new() }));
     }
     if let Some(first) = tagged.first() {
