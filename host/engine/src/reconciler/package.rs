@@ -107,19 +107,37 @@ impl Packages {
     }
 
     /// What Helm needs beneath the settings to render the same objects: the chart's defaults, and what hooks have set.
-    pub(crate) fn chart_values(&self, package: &Package) -> serde_json::Map<String, Value> {
+    pub(crate) fn chart_values(&self, package: &Arc<Package>) -> ChartValues {
         if self.env.id.is_module() || package.source.get(CHART).is_none() {
-            serde_json::Map::new()
+            ChartValues::Empty
         } else if package.uses_helm_values() && self.patches().is_empty() {
-            package.static_values.clone()
+            ChartValues::Defaults(Arc::clone(package))
         } else {
-            self.documents().values.as_object().cloned().unwrap_or_default()
+            ChartValues::Computed(self.documents().values)
         }
     }
 
     /// What hooks have set in the values.
     pub(crate) fn patches(&self) -> Patches {
         self.data().values.as_ref().map(|values| values.patches().clone()).unwrap_or_default()
+    }
+}
+
+/// The result of [`Packages::chart_values`]. It shares its source, because an application keeps it with its last plan.
+#[derive(Debug)]
+pub(crate) enum ChartValues {
+    Empty,
+    Defaults(Arc<Package>),
+    Computed(Arc<Value>),
+}
+
+impl ChartValues {
+    pub(crate) fn to_map(&self) -> serde_json::Map<String, Value> {
+        match self {
+            Self::Empty => serde_json::Map::new(),
+            Self::Defaults(package) => package.static_values.clone(),
+            Self::Computed(values) => values.as_object().cloned().unwrap_or_default(),
+        }
     }
 }
 

@@ -24,8 +24,8 @@ use super::progress::MANAGER;
 use super::{Release, adoption, after_render, generated, lasting, standalone};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
-use crate::reconciler::package::load;
 use crate::reconciler::package::values::follow_helm_values;
+use crate::reconciler::package::{ChartValues, load};
 use crate::reconciler::templates::default_release_name;
 use crate::reconciler::{health, records};
 
@@ -45,8 +45,11 @@ pub struct Planned {
     pub missing: Vec<ObjectRef>,
     /// What the package says to its user.
     pub(crate) notes: String,
-    /// What every revision of the release is rendered with.
+    /// What every revision of the release is rendered with, except `chart_values`.
     pub(crate) identity: ReleaseIdentity,
+    pub(super) chart_values: ChartValues,
+    /// The objects that the plan drops because the package looks incomplete.
+    pub(super) without_template: Vec<ObjectRef>,
     /// When a generated certificate is due for renewal.
     pub(crate) next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.
@@ -74,18 +77,21 @@ impl Planned {
         intent.conflict_rules(&self.plan, &self.restoring_rules, self.is_deployed())
     }
 
+    /// The identity to store in a record.
+    fn whole_identity(&self) -> ReleaseIdentity {
+        let mut identity = self.identity.clone();
+        identity.chart_values = self.chart_values.to_map();
+        identity
+    }
+
     /// Passes the gate, and returns the identity of the new revision too.
     pub(crate) async fn admit(
         &self,
         release: &Release,
         intent: &Intent,
     ) -> Result<(AdmittedPlan, ReleaseIdentity), Answer> {
-        let (package, mut identity) = (release.packages.current()?, self.identity.clone());
-        let incomplete = self
-            .last
-            .as_ref()
-            .map(|last| data_loss::without_template(&self.plan, &package.package, &last.package.1, &last.objects));
-        let (incomplete, mut at_risk) = (incomplete.unwrap_or_default(), DataAtRisk::default());
+        let (mut identity, mut at_risk) = (self.whole_identity(), DataAtRisk::default());
+        let incomplete = Vec::from_iter(&self.without_template);
         // A module has applied its CRDs before its first hook.
         for definition in
             self.plan.definitions.iter().filter(|it| it.target.gvk.is_definition() && !release.env.id.is_module())
@@ -183,7 +189,8 @@ pub(crate) async fn planned(
     }
     identity.package_hooks = Some(package.all_hooks().map(|(_, it)| it.name().to_owned()).collect());
     identity.hook_object_names = package.object_names;
-    identity.chart_values = release.packages.chart_values(&package.package);
+    identity.chart_values = serde_json::Map::new();
+    let chart_values = release.packages.chart_values(&package.package);
     let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
         application: &release.env.id,
@@ -239,7 +246,11 @@ pub(crate) async fn planned(
         _ => Vec::new(),
     };
     let stored = Vec::from_iter(history.iter().map(Record::stored));
+    let without_template =
+        record.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
     Ok(Planned {
+        without_template: without_template.into_iter().flatten().cloned().collect(),
+        chart_values,
         restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
         released: revisions::released(&stored, &plan, &unlabelled, maintenance)
             .map(|it| standalone::outdate(release, &package, history.last(), it)),
@@ -265,9 +276,9 @@ pub(crate) async fn render(
     take_over: bool,
 ) -> Result<Rendered, Failure> {
     let mut planned = planned(release, intent, maintenance, take_over).await?;
-    if let Some(last) =
-        planned.last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed)
-    {
+    // The plan is kept, and the record is as large as it.
+    let mut last = planned.last.take();
+    if let Some(last) = last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed) {
         let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
         superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
     }
@@ -280,13 +291,13 @@ pub(crate) async fn render(
     }
     let held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
     if (unchanged || held || maintenance)
-        && let Some(last) = planned.last.as_mut()
+        && let Some(last) = last.as_mut()
     {
         if !unchanged && last.status == ReleaseStatus::Deployed {
             // What is in the cluster is the last release, not what was just rendered.
             health::watch(&release.health, intent, &last.digest, &last.objects);
         }
-        let mut identity = (unchanged || held).then(|| planned.identity.clone());
+        let mut identity = (unchanged || held).then(|| planned.whole_identity());
         // The values belong to the settings and the version of the record. Only missing ones are filled in.
         let recorded = last.chart_values();
         if let Some(identity) = identity.as_mut().filter(|_| !unchanged || !recorded.is_empty()) {
@@ -310,7 +321,7 @@ pub(crate) async fn render(
     }
     let mut data = release.cache();
     data.published = published.or(data.published.take());
-    data.lasting = planned.last.as_ref().map(|last| lasting(last.inventory()));
+    data.lasting = last.map(|last| lasting(last.inventory()));
     data.next_renewal = planned.next_renewal.filter(|_| !held && !maintenance);
     data.planned = Some(Arc::new(planned));
     Ok(rendered)

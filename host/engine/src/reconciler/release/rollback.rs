@@ -169,7 +169,13 @@ pub(crate) async fn restoration(
     let history = records::history(&release.env, intent).await?;
     let PreparedRollback { proposal, restoring_rules, .. } =
         Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
-    Ok(Planned { plan: Arc::clone(&proposal.plan), proposal, restoring_rules, ..rendered })
+    Ok(Planned {
+        plan: Arc::clone(&proposal.plan),
+        proposal,
+        restoring_rules,
+        without_template: Vec::new(),
+        ..rendered
+    })
 }
 
 /// Makes the objects those of an earlier revision again. Nothing is rendered.
