@@ -14,8 +14,8 @@ defaults:
     shell: bash
 
 jobs:
-  chart:
-    name: Check versions and package the chart
+  version:
+    name: Check the versions
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     outputs:
@@ -31,120 +31,105 @@ jobs:
           echo "version=${GITHUB_REF_NAME#v}" >>"$GITHUB_OUTPUT"
           # Image names must be lowercase.
           echo "registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_OUTPUT"
-      - name: Check that the tag matches the Cargo and chart versions
-        run: |
-          check() {
-            [ "v$2" = "$GITHUB_REF_NAME" ] || { echo "::error::$1 is '$2', but the tag is $GITHUB_REF_NAME"; exit 1; }
-          }
-          check "Cargo version" "$(cargo metadata --no-deps --format-version 1 |
-            jq -r '.packages[] | select(.name == "barbless").version')"
-          check "Chart version" "$(sed -n 's/^version: //p' deploy/chart/Chart.yaml)"
-          check "Chart appVersion" "$(sed -n 's/^appVersion: //p' deploy/chart/Chart.yaml)"
-      - name: Package the chart with the released image as its default
+      - name: Check that the tag matches the versions of the chart, the crates and the npm package
         env:
-          IMAGE: ${{ steps.names.outputs.registry }}/barbless
           VERSION: ${{ steps.names.outputs.version }}
         run: |
-          sed -i -e '/^  # Required. No image is published/d' \
-            -e "s|^  repository: \"\"|  repository: $IMAGE|" deploy/chart/values.yaml
-          helm package deploy/chart --destination dist
-          helm template barbless dist/*.tgz --kube-version 1.34.0 | grep -F "image: \"$IMAGE:$VERSION\""
-      - uses: actions/upload-artifact@v4
-        with:
-          name: chart
-          path: dist/*.tgz
-          if-no-files-found: error
+          # The script compares the versions with each other, and names the file after them.
+          deploy/release/build dist chart
+          [ -f "dist/barbless-$VERSION.tgz" ] || { echo "::error::the tag is $GITHUB_REF_NAME, but the chart is" dist/*.tgz; exit 1; }
 
   test:
-    needs: chart
-    runs-on: ubuntu-24.04
-    # .ci/run expects Debian, and root for apt-get and chroot.
-    container: rust:1.95-bookworm
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: tests/envtest/go.mod
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-      - name: Prepare the container
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq
-          apt-get install -y -qq python3-venv
-      - run: .ci/run
-        env:
-          BARBLESS_FETCH_ADVISORIES: "true"
+    needs: version
+    uses: ./.github/workflows/ci.yml
 
   linux:
-    needs: test
+    needs: [version, test]
     strategy:
       matrix:
-        include:
-          - {runner: ubuntu-24.04, arch: amd64, target: x86_64-unknown-linux-gnu}
-          - {runner: ubuntu-24.04-arm, arch: arm64, target: aarch64-unknown-linux-gnu}
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     env:
-      ARCH: ${{ matrix.arch }}
-      TARGET: ${{ matrix.target }}
+      IMAGE: ${{ needs.version.outputs.registry }}/barbless
+      VERSION: ${{ needs.version.outputs.version }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Build the image
+      # In the image of the Dockerfile's build stage, whose glibc is older than the runner's.
+      - name: Build the binary, its SBOM and the image
         run: |
-          docker build --tag "barbless:$ARCH" --build-arg "BARBLESS_COMMIT=$GITHUB_SHA" \
+          docker run --rm --volume "$PWD:/src" --workdir /src \
+            --env "BARBLESS_COMMIT=$GITHUB_SHA" --env "SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)" \
+            "$(sed -n 's/^FROM \(.*\) AS build$/\1/p' Dockerfile)" \
+            sh -ec 'apt-get update -qq; apt-get install -y -qq jq; exec deploy/release/build "$@"' sh \
+            --image-repository "$IMAGE" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --label "org.opencontainers.image.revision=$GITHUB_SHA" \
-            --label "org.opencontainers.image.version=${GITHUB_REF_NAME#v}" .
-          docker run --rm "barbless:$ARCH" --version
-          mkdir dist
-          docker save --output "dist/image-$ARCH.tar" "barbless:$ARCH"
-      # The image's binary needs only Debian 12's glibc, which is older than the runner's.
-      - name: Archive the image's binary
+            --label "org.opencontainers.image.version=$VERSION" \
+            dist binary sbom image
+      - name: Run the image and the binary
         run: |
-          docker cp "$(docker create "barbless:$ARCH"):/usr/local/bin/barbless" barbless
-          ./barbless --version
-          tar -czf "dist/barbless-$GITHUB_REF_NAME-$TARGET.tar.gz" barbless LICENSE
+          docker load --input dist/*.oci.tar
+          docker run --rm --pull never "$IMAGE:$VERSION" --version
+          deploy/release/install.sh --dir "$RUNNER_TEMP/bin" dist
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.target }}
-          path: dist/*
+          name: platform-${{ matrix.runner }}
+          path: dist/barbless-*
           if-no-files-found: error
 
   macos:
     needs: test
     runs-on: macos-15
     timeout-minutes: 120
-    env:
-      TARGET: aarch64-apple-darwin
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Build and archive the binary
+      - name: Build the binary and its SBOM
         run: |
           rustup toolchain install
-          cargo build --release --locked -p barbless --target "$TARGET"
-          strip -o barbless "target/$TARGET/release/barbless"
-          ./barbless --version
-          mkdir dist
-          tar -czf "dist/barbless-$GITHUB_REF_NAME-$TARGET.tar.gz" barbless LICENSE
+          brew install bash coreutils gnu-tar xz
+          brew=$(brew --prefix)
+          PATH=$brew/opt/coreutils/libexec/gnubin:$brew/opt/gnu-tar/libexec/gnubin:$brew/bin:$PATH \
+            deploy/release/build dist binary sbom
+      - name: Run the binary
+        run: deploy/release/install.sh --dir "$RUNNER_TEMP/bin" dist
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ env.TARGET }}
+          name: platform-macos
+          path: dist/barbless-*
+          if-no-files-found: error
+
+  files:
+    name: Add the chart, the SDKs, install.sh and the checksums
+    needs: [version, linux, macos]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    env:
+      IMAGE: ${{ needs.version.outputs.registry }}/barbless
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: platform-*
+          merge-multiple: true
+          path: dist
+      - run: |
+          rustup toolchain install
+          deploy/release/build --image-repository "$IMAGE" dist chart sdk installer
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
           path: dist/*
           if-no-files-found: error
 
   publish:
-    needs: [chart, linux, macos]
+    needs: [version, files]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -152,20 +137,19 @@ jobs:
       packages: write # push the image and the chart
     env:
       GH_TOKEN: ${{ github.token }}
-      REGISTRY: ${{ needs.chart.outputs.registry }}
-      VERSION: ${{ needs.chart.outputs.version }}
+      REGISTRY: ${{ needs.version.outputs.registry }}
+      VERSION: ${{ needs.version.outputs.version }}
     steps:
       - uses: actions/download-artifact@v5
         with:
-          merge-multiple: true
+          name: release
+      - run: sha256sum --check --strict SHA256SUMS
       - name: Push the image
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           image="$REGISTRY/barbless:$VERSION"
           for arch in amd64 arm64; do
-            docker load --input "image-$arch.tar"
-            docker tag "barbless:$arch" "$image-$arch"
-            docker push "$image-$arch"
+            skopeo copy "oci-archive:barbless-$VERSION-linux-$arch.oci.tar" "docker://$image-$arch"
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
       - name: Push the chart
@@ -174,10 +158,8 @@ jobs:
           helm push "barbless-$VERSION.tgz" "oci://$REGISTRY/charts"
       - name: Create the release
         run: |
-          assets=(barbless-*.tar.gz "barbless-$VERSION.tgz")
-          sha256sum "${assets[@]}" >SHA256SUMS
           prerelease=false
           if [[ $VERSION == *-* ]]; then prerelease=true; fi
-          gh release create "$GITHUB_REF_NAME" "${assets[@]}" SHA256SUMS \
+          gh release create "$GITHUB_REF_NAME" barbless-* install.sh SHA256SUMS \
             --repo "$GITHUB_REPOSITORY" --verify-tag --prerelease="$prerelease" --title "Barbless $VERSION" \
             --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."

@@ -1,0 +1,40 @@
+# Turns the output of `cargo tree --prefix depth --format '|{p}|{l}|{r}|'` into a CycloneDX document. The first tree is the
+# program, and any further trees become its dependencies. $locks is the text of the lock files.
+# https://cyclonedx.org/docs/1.5/json/
+
+def id: "\(.name)@\(.version)";
+
+($locks | split("[[package]]") | map(
+    capture("name = \"(?<name>.+)\"\nversion = \"(?<version>.+)\"\nsource = .+\nchecksum = \"(?<checksum>.+)\"")
+    | {(id): .checksum}) | add) as $checksums
+
+| def component:
+    {type: "library", "bom-ref": id, name, version}
+    # Old crates write "/" for "OR".
+    + if .license == "" then {} else {licenses: [{expression: (.license | gsub(" */ *"; " OR "))}]} end
+    + if .repository == "" then {} else {externalReferences: [{type: "vcs", url: .repository}]} end
+    # A package URL refers to crates.io, so the crates of this repository have none.
+    + if $checksums[id] == null then {}
+      else {purl: "pkg:cargo/\(.name)@\(.version | @uri)", hashes: [{alg: "SHA-256", content: $checksums[id]}]}
+      end;
+
+[inputs | select(. != "") | split("|") | (.[1] | split(" ")) as [$name, $version]
+    | {depth: (.[0] | tonumber), $name, version: ($version | ltrimstr("v")), license: .[2], repository: .[3]}]
+| .[0] as $program
+| (.[1:] | unique_by(id)) as $crates
+| (reduce .[1:][] as $crate ({path: [$program | id], edges: {}};
+    (if $crate.depth == 0 then $program | id else .path[$crate.depth - 1] end) as $parent
+    | .edges[$parent] += [$crate | id]
+    | .path = .path[:$crate.depth] + [$crate | id]) | .edges) as $edges
+| {
+    bomFormat: "CycloneDX",
+    specVersion: "1.5",
+    version: 1,
+    metadata: {
+        timestamp: (env.SOURCE_DATE_EPOCH | tonumber | todate),
+        component: ($program | component | .type = "application"),
+        properties: [{name: "cdx:rustc:sbom:target:triple", value: $target}]
+    },
+    components: ($crates | map(component)),
+    dependencies: [$program, $crates[] | {ref: id, dependsOn: ($edges[id] // [] | unique)}]
+}
