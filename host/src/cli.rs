@@ -12,6 +12,7 @@ pub mod authoring;
 mod debug;
 mod eject;
 mod health;
+mod help;
 mod history;
 mod install;
 pub mod package;
@@ -21,7 +22,6 @@ mod source;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
-pub(crate) use debug::Get;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
 #[doc(hidden)]
 pub use eject::Eject;
@@ -35,7 +35,8 @@ pub use source::{AttachFlags, ChartSource, ValueFlags};
 #[derive(Debug, Parser)]
 #[command(name = "barbless", version = env!("BARBLESS_VERSION"), about, propagate_version = true)]
 #[command(
-    after_help = "Exit codes: 0 success, 1 failure, 2 usage error, 3 a difference was found, 4 timed out, 5 not found, 6 \
+    help_template = help::template(),
+    after_help = "`barbless COMMAND --help` describes a command.\nExit codes: 0 success, 1 failure, 2 usage error, 3 a difference was found, 4 timed out, 5 not found, 6 \
          denied, 7 checks failed, 130 interrupted.\nData goes to standard output, everything else to standard error."
 )]
 pub struct Cli {
@@ -144,6 +145,7 @@ pub enum Output {
 pub struct Dev {
     /// Folder of a package, a Helm chart or a platform (one with `modules/`); a chart archive (.tgz);
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
     /// the package's requirements.
@@ -250,6 +252,7 @@ impl Devcluster {
 #[derive(Debug, Args)]
 pub struct Build {
     /// Folder of the package, or of a platform (one with `modules/`).
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Build even if nothing changed.
     #[arg(long)]
@@ -275,6 +278,7 @@ pub struct Render {
     /// Folder of the package or chart, a chart archive (.tgz);
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     /// Without flags for a local render, NAMESPACE/NAME is an application, which the operator renders with its current values.
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
     /// the package's requirements.
@@ -382,6 +386,7 @@ impl Render {
 pub struct Plan {
     /// Folder of the package, module or Helm chart; a chart archive (.tgz);
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: for a module, those of the cluster's operator;
     /// else `platform` of `dev.yaml`, else one that meets the package's requirements.

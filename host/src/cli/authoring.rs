@@ -17,6 +17,9 @@ pub struct New {
     /// Create a module instead of an application.
     #[arg(long)]
     pub module: bool,
+    /// Follow Deckhouse's rules for applications: objects are named `d8a-NAME-…`, and `.Release.Name` is `NAMESPACE.NAME`.
+    #[arg(long, conflicts_with_all = ["module", "from_chart"])]
+    pub deckhouse: bool,
 }
 
 /// A language of hooks.
@@ -36,6 +39,7 @@ pub enum Language {
 #[derive(Debug, clap::Args)]
 pub struct Lint {
     /// Folder of the package or Helm chart, or a chart archive (.tgz).
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Fail on warnings too.
     #[arg(long)]

@@ -19,6 +19,7 @@ pub enum Command {
 #[derive(Debug, Args)]
 pub struct Build {
     /// Folder of the package.
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Folder of the OCI layout; created if missing.
     #[arg(short, long, value_name = "DIR")]

@@ -14,6 +14,7 @@ use super::{ChartSource, ValueFlags};
 pub struct Permissions {
     /// Folder of the package or Helm chart; a chart archive (.tgz);
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
+    #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Add the missing permissions to the manifest. A bare chart gets a package.yaml.
     #[arg(long)]

@@ -18,6 +18,7 @@ static SCAFFOLD: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/scaffold");
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
 
+const OPEN: &str = "x-kubernetes-preserve-unknown-fields: true\n";
 /// The input of the Go scaffold's unit test.
 const GO_VALUES: &str = r#"{"greetingName": "Ada"}"#;
 
@@ -67,7 +68,8 @@ fn files(args: &New, name: &str) -> Result<Files, Report> {
     }
     let (key, is_chart) = (values_key(name), args.from_chart.is_some());
     let when = |condition: bool, text: &str| if condition { text.to_owned() } else { String::new() };
-    let object = if args.module || is_chart { "{{ .Release.Name }}" } else { "d8a-{{ .Application.Instance.Name }}" };
+    let object = if args.deckhouse { "d8a-{{ .Application.Instance.Name }}" } else { "{{ .Release.Name }}" };
+    let is_plain = !args.module && !args.deckhouse;
     let placeholders = [
         ("@NAME@", name.to_owned()),
         ("@VERSION@", version),
@@ -78,8 +80,10 @@ fn files(args: &New, name: &str) -> Result<Files, Report> {
         ("@PYTHON_KEY@", when(args.module, &format!("[\"{key}\"]"))),
         ("@GO_VALUES@", if args.module { format!(r#"{{"{key}": {GO_VALUES}}}"#) } else { GO_VALUES.to_owned() }),
         ("@GO_KIND@", when(!args.module, "Application")),
-        ("@RELEASE_NAME@", when(is_chart, "releaseName: instance\n")),
-        ("@OPEN@", when(is_chart, "x-kubernetes-preserve-unknown-fields: true\n")),
+        ("@RELEASE_NAME@", when(is_plain, "releaseName: instance\n")),
+        ("@OPEN_SETTINGS@", when(is_chart, OPEN)),
+        // So that `values.yaml` can have any key.
+        ("@OPEN_VALUES@", when(is_plain, OPEN)),
     ];
     let mut add = |root: &Dir<'_>, from: &str, to: &str| {
         for (path, text) in root.get_dir(from).map(texts).unwrap_or_default() {

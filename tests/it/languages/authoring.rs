@@ -63,6 +63,24 @@ fn a_new_module_and_a_package_from_a_chart_render() {
 }
 
 #[test]
+fn a_new_package_has_deckhouse_names_only_on_request() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (plain, prefixed) = (scratch.path().join("shop"), scratch.path().join("store"));
+    succeeds("new", &plain, &["--lang", "typescript"]);
+    write(&plain.join("values.yaml"), "image: nginx");
+    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: {{ .Release.Name }}, labels: {image: {{ .Values.image }}}}\n\
+                   spec: {ports: [{port: 80}]}";
+    write(&plain.join("templates/service.yaml"), service);
+    let rendered = succeeds("render", &plain, &[]);
+    assert!(rendered.contains("name: shop-greeting") && rendered.contains("image: nginx"), "{rendered}");
+    succeeds("dev", &plain, &["--once"]);
+    fails("render", &plain, &["--set", "greetingNam=Ada"], &["greetingNam"]);
+
+    succeeds("new", &prefixed, &["--lang", "typescript", "--deckhouse"]);
+    assert!(succeeds("render", &prefixed, &[]).contains("name: d8a-store-greeting"));
+}
+
+#[test]
 fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
     if !has_tools("go") {
         return;

@@ -1,6 +1,6 @@
 # What a user can set.
 type: object
-@OPEN@properties:
+@OPEN_SETTINGS@properties:
   greetingName:
     type: string
     description: Who is greeted.

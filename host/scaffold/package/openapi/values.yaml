@@ -2,7 +2,7 @@
 x-extend:
   schema: settings.yaml
 type: object
-@OPEN@properties:
+@OPEN_VALUES@properties:
   internal:
     type: object
     default: {}
