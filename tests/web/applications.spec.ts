@@ -47,6 +47,18 @@ test("a long list has pages, with what has failed first", async ({ page, ui }) =
   await expect(names).toHaveText(["shop/app-219"]);
 });
 
+test("a version is shown once, whether or not it is written with v", async ({ page, ui }) => {
+  const items = ["v1.0.0", "v2.0.0"].map((version) => ({
+    name: version,
+    state: "Ready",
+    currentVersion: "1.0.0",
+    version,
+  }));
+  await page.route("**/api/v1/applications", (route) => route.fulfill({ json: { items } }));
+  await open(page, ui);
+  await expect(page.locator("td[data-label=Package]")).toHaveText(["v1.0.0", "1.0.0 → v2.0.0"]);
+});
+
 test("a large tree is shown in parts, with what is unhealthy first", async ({ page, cluster, ui }) => {
   const application = await cluster.install("many");
   await cluster.waitForState(application, "Ready");

@@ -1,4 +1,4 @@
-// How long a large list and a large tree take to become usable. Not part of CI: see docs/operating/web-ui.md.
+// How long a large list and a large tree take to become usable. Not part of CI: run `tests/web/run BINARY --project benchmark`.
 
 import { loadavg } from "node:os";
 import { type Browser, test as base, expect } from "@playwright/test";

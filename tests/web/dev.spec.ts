@@ -62,6 +62,13 @@ test("the modules of a platform have the same screens", async ({ page, workspace
   await open(page, await workspace.serve("dev", workspace.copyExample("platform")), "?kind=Module");
   await expect(page.getByRole("row", { name: "module/teams" })).toContainText("Ready");
   await expect(page.getByRole("link", { name: "default/banner" })).toBeHidden();
+  await expect(region(page, "Order of modules").getByRole("listitem")).toHaveText([
+    /priority-classescritical, weight 10/,
+    /cluster-infocritical, weight 20/,
+    /rolescritical, weight 20/,
+    /headroom/,
+    /teamsafter roles/,
+  ]);
   await page.getByRole("link", { name: "module/teams" }).click();
 
   await page.getByRole("link", { name: "Resources" }).click();

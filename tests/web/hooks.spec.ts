@@ -29,6 +29,10 @@ test("a failing task is retried and skipped from its queue, and the skip is undo
   await expect(dialog).toContainText(`barbless retry ${application}`);
   await dialog.getByRole("button", { name: "Retry now" }).click();
   await expect.poll(failedRuns).toBeGreaterThan(before);
+  const timeline = await page.context().newPage();
+  await open(timeline, ui, `applications/${application}`);
+  await expect(timeline.locator(".timeline .run.bad")).toHaveText([/credentials.*and \d+ identical failure/]);
+  await timeline.close();
 
   await task.getByRole("button", { name: "Skip…" }).click();
   await expect(dialog).toContainText(`barbless skip ${application} credentials`);

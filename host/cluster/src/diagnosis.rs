@@ -76,7 +76,17 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn warnings_of(&self, namespace: &str, uid: &str) -> Result<Vec<Value>, Error> {
-        let parameters = ListParams::default().fields(&format!("involvedObject.uid={uid},type=Warning")).limit(PAGE);
+        self.select_events(namespace, uid, ",type=Warning").await
+    }
+
+    /// Internal. The same for Events of all types.
+    #[doc(hidden)]
+    pub async fn events_of(&self, namespace: &str, uid: &str) -> Result<Vec<Value>, Error> {
+        self.select_events(namespace, uid, "").await
+    }
+
+    async fn select_events(&self, namespace: &str, uid: &str, more_fields: &str) -> Result<Vec<Value>, Error> {
+        let parameters = ListParams::default().fields(&format!("involvedObject.uid={uid}{more_fields}")).limit(PAGE);
         let request = kube::core::Request::new(collection(namespace, "events", uid)?).list(&parameters);
         let request = request.map_err(|error| bad_request("events", error))?;
         let list: Value = answered("list", "events", self.client().request(request)).await?;
@@ -96,11 +106,22 @@ impl Cluster {
         container: &str,
         previous: bool,
     ) -> Result<String, Error> {
+        self.container_log_tail((namespace, pod, container), previous, (OUTPUT_LINES, OUTPUT_BYTES)).await
+    }
+
+    /// Internal. The same with other limits.
+    #[doc(hidden)]
+    pub async fn container_log_tail(
+        &self,
+        (namespace, pod, container): (&str, &str, &str),
+        previous: bool,
+        (lines, bytes): (usize, i64),
+    ) -> Result<String, Error> {
         let what = format!("output of Pod {namespace}/{pod}");
         let parameters = LogParams {
             container: Some(container.to_owned()),
-            tail_lines: i64::try_from(OUTPUT_LINES).ok(),
-            limit_bytes: Some(OUTPUT_BYTES),
+            tail_lines: i64::try_from(lines).ok(),
+            limit_bytes: Some(bytes),
             previous,
             ..LogParams::default()
         };

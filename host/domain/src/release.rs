@@ -33,6 +33,8 @@ mod helm;
 pub mod helm_marks;
 pub mod history;
 mod identity;
+#[doc(hidden)]
+pub mod live_difference;
 mod names;
 mod nulls;
 #[doc(hidden)]

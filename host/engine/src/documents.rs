@@ -14,12 +14,14 @@ use crate::report::Report;
 
 mod application;
 mod commands;
+mod object;
 mod release;
 mod runs;
 mod state;
 
 pub use application::*;
 pub use commands::*;
+pub use object::*;
 pub use release::*;
 pub use runs::*;
 pub use state::*;
@@ -83,7 +85,8 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, 
 pub fn schemas() -> Map<String, Value> {
     let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
     generator.subschema_for::<(ApplicationRow, Status, Diagnosis, Tree)>();
-    generator.subschema_for::<(Revision, RevisionChanges, RenderedObject, ApprovalPlan)>();
+    generator.subschema_for::<(Revision, RevisionChanges, RenderedObject, ApprovalPlan, RollbackPlan)>();
+    generator.subschema_for::<(ObjectManifest, ObjectEvent)>();
     generator.subschema_for::<(RunSummary, Run, LogEntry)>();
     generator.subschema_for::<(Queue, Snapshot, Scheduling, Dump)>();
     generator.subschema_for::<(SessionInfo, AnnotationChange, RollbackResult, DeletionReview, PermissionReview)>();

@@ -78,7 +78,8 @@ async fn handle(
         if query.reveals() {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");
         }
-        let renders = matches!(query.view, View::Render | View::Approval | View::Recording);
+        let renders = matches!(query.view, View::Render | View::Approval | View::Recording)
+            || query.options.plan_rollback == Some(true);
         let permit = Arc::clone(if renders { &api.renderings } else { &api.answers }).acquire_owned().await;
         let (shared, runtime) = (Arc::clone(&api.shared), tokio::runtime::Handle::current());
         // Masking is work for the processor. The permit goes with the work, which outlives a caller who leaves.

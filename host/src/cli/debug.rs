@@ -256,6 +256,9 @@ pub struct Rollback {
     /// A revision, as `barbless history` lists it. Default: the newest successful one before the last.
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub revision: Option<u32>,
+    /// Show what the rollback would change, and whether it would be refused, without requesting it.
+    #[arg(long, conflicts_with = "wait")]
+    pub dry_run: bool,
     /// Wait until the objects are restored and ready.
     #[arg(long)]
     pub wait: bool,

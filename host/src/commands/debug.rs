@@ -29,7 +29,7 @@ mod client;
 mod dev_client;
 mod releases;
 pub(crate) mod requests;
-mod rollback;
+pub(crate) mod rollback;
 mod session;
 mod text;
 
@@ -41,10 +41,7 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
     match command {
         DebugCommand::Get(args) => {
             let options = Options { label_selector: args.selector.clone(), ..plain };
-            match many(&args.many, View::Applications, options, text::applications).await {
-                Err(report) if report.code == Code::KindNotServed => Box::pin(releases::list(args, report)).await,
-                listed => listed,
-            }
+            many(&args.many, View::Applications, options, text::applications).await
         }
         DebugCommand::Status(args) => one(args, View::Status, plain, text::status).await,
         DebugCommand::Why(args) => one(args, View::Why, plain, text::why).await,

@@ -18,6 +18,7 @@ use guard::Guard;
 mod api;
 mod assets;
 mod guard;
+mod object;
 
 /// Serves until it is dropped.
 pub(crate) struct Server {

@@ -107,6 +107,11 @@ async fn the_policy_holds_and_yes_alone_deletes_no_data() {
     run(&stage, &format!("install web web --set disk=true,host=true --yes --pod-security privileged {flags}"), 0).await;
     let claim = async || stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].clone();
     let uid = claim().await;
+    assert!(run(&stage, "tree web", 0).await.contains("PersistentVolumeClaim/data"));
+    assert!(run(&stage, "history web", 0).await.contains("deployed"));
+    let why = run(&stage, "why web", 0).await;
+    assert!(why.contains("revision 1, without an operator") && !why.contains("barbless "), "{why}");
+    run(&stage, "why nosuch", 5).await;
 
     let refused = run(&stage, "upgrade web web --set dsik=true --yes", 1).await;
     assert!(refused.contains("--allow-data-loss") && refused.contains("PersistentVolumeClaim"), "{refused}");

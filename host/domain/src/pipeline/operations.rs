@@ -103,8 +103,10 @@ impl App {
         }
     }
 
-    /// Why there can be no rollback now. Whoever wants one all the same asks again later.
-    fn no_rollback(&self) -> Option<Failure> {
+    /// Internal. Why there can be no rollback now. Whoever wants one all the same asks again later.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn no_rollback(&self) -> Option<Failure> {
         let again = "once that is resolved, remove the annotation and set it again";
         if self.maintenance() {
             let why = format!("the {} is in maintenance: its objects are not reconciled", self.id.noun());

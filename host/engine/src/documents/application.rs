@@ -25,6 +25,9 @@ pub struct ApplicationSummary {
     pub last_run: Option<RecentRun>,
     /// What waits for approval: `permissions` or `deletion`.
     pub pending: Option<String>,
+    /// The name of a release that was installed without an operator, and so has no Application.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standalone_release: Option<String>,
 }
 
 impl ApplicationSummary {

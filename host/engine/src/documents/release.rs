@@ -4,6 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::TaskError;
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Revision {
@@ -25,6 +27,21 @@ pub struct RevisionChanges {
     pub revision: Revision,
     pub compared_with: Option<u32>,
     pub changes: Vec<ObjectChange>,
+}
+
+/// What a rollback would do now.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RollbackPlan {
+    /// The revision to go back to.
+    pub revision: u32,
+    /// The last revision.
+    pub from: u32,
+    pub changes: Vec<ObjectChange>,
+    /// The objects with data whose deletion would wait for approval.
+    pub needs_approval: Vec<String>,
+    /// Why it would be refused, or fail.
+    pub problem: Option<TaskError>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]

@@ -105,10 +105,18 @@ impl Proposal {
         record(gate, &authorization).await
     }
 
+    /// What [`Self::admit`] would answer. It records nothing.
+    pub(crate) async fn foresee(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<(), Answer> {
+        self.decide(gate, data).await.map(drop)
+    }
+
+    async fn decide(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<AdmittedPlan, Answer> {
+        self.with_authority(gate, |it| rules::admit(Arc::clone(&self.plan), it, &self.findings, data)).await?
+    }
+
     /// Passes the gate. An approval of its deletions is bound to the objects before this returns.
     pub(crate) async fn admit(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<AdmittedPlan, Answer> {
-        let admitted =
-            self.with_authority(gate, |it| rules::admit(Arc::clone(&self.plan), it, &self.findings, data)).await??;
+        let admitted = self.decide(gate, data).await?;
         record(gate, admitted.authorization()).await?;
         record_deletion(&gate.env, admitted.deletion()).await?;
         Ok(admitted)

@@ -46,6 +46,23 @@ pub(crate) fn reads_objects(permissions: &[Permission]) -> bool {
     permissions.iter().any(|it| it.verbs.contains(&Verb::Watch))
 }
 
+/// The secrets that release records name: in their objects, settings, generated values and values of hooks.
+pub fn recorded_secrets(history: &[Record]) -> Arc<Secrets> {
+    let recorded = Redactor::default();
+    for record in history {
+        recorded.add_record(record, None);
+        let generated = record.identity().and_then(|it| it.generated_values);
+        let generated: Option<barbless_template::GeneratedValues> =
+            generated.and_then(|it| serde_json::from_value(it).ok());
+        recorded.add_texts(generated.iter().flat_map(|it| it.secrets()));
+        for change in record.patches.entries().iter().map(|it| &it.change) {
+            let name = change.pointer.rsplit('/').next().unwrap_or_default();
+            recorded.add_found(&Secrets::of([], [&json!({name: change.value})]));
+        }
+    }
+    recorded.secrets()
+}
+
 /// Masks the objects of the revisions of one release.
 pub struct RevisionMask {
     secrets: Secrets,
@@ -62,24 +79,12 @@ impl RevisionMask {
     /// `known` are the secrets of the application. `reads_secrets` says whether its current package can get secrets that
     /// are in no record.
     pub(crate) fn new(history: &[Record], redactor: &Redactor, known: &Secrets, reads_secrets: bool) -> Self {
-        let recorded = Redactor::default();
-        let mut reads_secrets = reads_secrets;
-        for record in history {
-            recorded.add_record(record, None);
-            let identity = record.identity();
-            let generated = identity.as_ref().and_then(|it| it.generated_values.clone());
-            let generated: Option<barbless_template::GeneratedValues> =
-                generated.and_then(|it| serde_json::from_value(it).ok());
-            recorded.add_texts(generated.iter().flat_map(|it| it.secrets()));
-            for change in record.patches.entries().iter().map(|it| &it.change) {
-                let name = change.pointer.rsplit('/').next().unwrap_or_default();
-                recorded.add_found(&Secrets::of([], [&json!({name: change.value})]));
-            }
-            // Records of Helm and of 0.1.0 do not say what their package could read.
-            reads_secrets |= identity.and_then(|it| it.requested_permissions).is_none_or(|it| reads_objects(&it));
-        }
+        // Records of Helm and of 0.1.0 do not say what their package could read.
+        let reads =
+            |it: &Record| it.identity().and_then(|it| it.requested_permissions).is_none_or(|it| reads_objects(&it));
+        let reads_secrets = reads_secrets || history.iter().any(reads);
         let origins = reads_secrets.then(|| LineOrigins::new(history, Arc::clone(&redactor.known().rendered)));
-        Self { secrets: known.union(&recorded.secrets()), origins }
+        Self { secrets: known.union(&recorded_secrets(history)), origins }
     }
 
     /// The secrets of the application and of its records.

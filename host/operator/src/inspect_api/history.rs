@@ -6,7 +6,8 @@ use barbless_cluster::{Cluster, Record};
 use barbless_domain::attachment::draft::edits_of;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges};
+use barbless_domain::release::ReleaseObject;
+use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges, RollbackPlan, convert};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::Inspection;
 use barbless_engine::redaction::revisions::RevisionMask;
@@ -38,13 +39,43 @@ pub(super) async fn revision(
             .hint("barbless history lists the revisions")
     })?;
     let mask = if options.show_secrets { RevisionMask::shown() } else { inspection.revision_mask(&history, known) };
+    if options.plan_rollback == Some(true) {
+        return Ok(Redacted::new(&Box::pin(rollback_plan(inspection, &history, record, &mask)).await, mask.secrets()));
+    }
     let previous = history.iter().rfind(|it| it.revision < record.revision);
     let document = RevisionChanges {
         revision: item(record, options.show_secrets),
         compared_with: previous.map(|it| it.revision),
-        changes: changes(previous, record, &mask),
+        changes: changes(
+            &by_name(previous.iter().flat_map(|it| &it.objects)),
+            &by_name(&record.objects),
+            record,
+            &mask,
+        ),
     };
     Ok(Redacted::new(&document, mask.secrets()))
+}
+
+async fn rollback_plan(
+    inspection: &Inspection,
+    history: &[Record],
+    target: &Record,
+    mask: &RevisionMask,
+) -> RollbackPlan {
+    let from = history.last().map_or(0, |it| it.revision);
+    let mut document = RollbackPlan { revision: target.revision, from, ..RollbackPlan::default() };
+    match inspection.foresee_rollback(history, target.revision).await {
+        Ok((plan, pending)) => {
+            // The newest record of an object counts.
+            let recorded = history.iter().flat_map(|it| &it.objects);
+            let before =
+                by_name(recorded.filter(|it| plan.previous.contains(&it.target) && !plan.kept.contains(&it.target)));
+            document.changes = changes(&before, &by_name(&plan.objects), target, mask);
+            document.needs_approval = pending.map(|it| it.objects).unwrap_or_default();
+        }
+        Err(failure) => document.problem = convert(&failure),
+    }
+    document
 }
 
 fn item(record: &Record, show_secrets: bool) -> Revision {
@@ -65,8 +96,11 @@ fn item(record: &Record, show_secrets: bool) -> Revision {
     }
 }
 
-fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> Vec<ObjectChange> {
-    let (before, after) = (previous.map(by_name).unwrap_or_default(), by_name(record));
+/// By kind, name, namespace and group.
+type Objects<'a> = BTreeMap<[&'a str; 4], &'a Value>;
+
+/// `record` says what attachments did to the objects.
+fn changes(before: &Objects<'_>, after: &Objects<'_>, record: &Record, mask: &RevisionMask) -> Vec<ObjectChange> {
     let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
     let attachments = record.identity().map(|it| it.attachments).unwrap_or_default();
     let changes = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).map(|name| {
@@ -82,9 +116,8 @@ fn changes(previous: Option<&Record>, record: &Record, mask: &RevisionMask) -> V
     changes.collect()
 }
 
-/// By kind, name, namespace and group.
-fn by_name(record: &Record) -> BTreeMap<[&str; 4], &Value> {
-    let objects = record.objects.iter().map(|it| &it.object).map(|object| {
+fn by_name<'a>(objects: impl IntoIterator<Item = &'a ReleaseObject>) -> Objects<'a> {
+    let objects = objects.into_iter().map(|it| &it.object).map(|object| {
         let [name, namespace] = ["name", "namespace"].map(|key| text_of(&object["metadata"][key]));
         let group = text_of(&object["apiVersion"]).rsplit_once('/').map_or("", |it| it.0);
         ([text_of(&object["kind"]), name, namespace, group], object)

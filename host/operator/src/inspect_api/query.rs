@@ -72,6 +72,8 @@ pub struct Options {
     pub shard: Option<u32>,
     /// One revision of the history, with its changes.
     pub revision: Option<u32>,
+    /// With `revision`: what a rollback to it would do. Absent unless it is wanted, because older operators reject it.
+    pub plan_rollback: Option<bool>,
 }
 
 impl View {

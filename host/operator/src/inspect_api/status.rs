@@ -24,6 +24,9 @@ use crate::shared::LEASE;
 /// Longest wait for the renewal of a Lease that looks expired.
 const SECOND_LOOK: Duration = Duration::from_secs(5);
 
+/// A top-level field that no stored Application has: the name of the release without an operator that this one describes.
+pub const STANDALONE_RELEASE: &str = "standaloneRelease";
+
 /// Reads for a command, or for a caller of the inspect API.
 pub struct Reader<'a> {
     pub cluster: &'a Cluster,
@@ -68,41 +71,56 @@ impl Reader<'_> {
     /// Nothing for a view that only the leader has.
     pub async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
         let Query { scope, view, options } = query;
+        let applications = match (view, scope) {
+            (View::Applications, Scope::All | Scope::Namespace(_) | Scope::Modules) => {
+                let labels = options.label_selector.as_deref().unwrap_or_default();
+                self.cluster.list(&gvk(scope), scope.namespace(), labels).await.map_err(refusal)?
+            }
+            (View::History, _) if options.revision.is_some() => return Ok(None),
+            (View::Applications | View::Status | View::Why | View::Tree | View::History, _) => {
+                vec![application(self.cluster, scope).await?]
+            }
+            _ => return Ok(None),
+        };
+        Box::pin(self.describe(query, &applications)).await.map(Some)
+    }
+
+    /// A view that [`Self::read`] has, of these Applications or Modules. They need not be in the cluster.
+    pub async fn describe(&self, query: &Query, applications: &[Value]) -> Result<Redacted, Report> {
+        let Query { scope, view, options } = query;
         let secrets = |application: &Value, objects: &[Value]| match options.show_secrets {
             true => Secrets::shown(),
             false => Secrets::of(objects, [application]),
         };
-        match view {
-            View::Applications => {
-                let labels = options.label_selector.as_deref().unwrap_or_default();
-                let objects = match scope {
-                    Scope::One(_) | Scope::Module(_) => vec![application(self.cluster, scope).await?],
-                    _ => self.cluster.list(&gvk(scope), scope.namespace(), labels).await.map_err(refusal)?,
-                };
-                Ok(Some(Redacted::list(objects.iter().map(|it| Redacted::new(&row(it), &secrets(it, &[]))))))
+        match (view, applications) {
+            (View::Applications, _) => {
+                Ok(Redacted::list(applications.iter().map(|it| Redacted::new(&row(it), &secrets(it, &[])))))
             }
-            View::Status => {
-                let application = application(self.cluster, scope).await?;
-                let operator = convert(&self.operator(scope.namespace()).await);
-                Ok(Some(Redacted::new(&Status { operator, ..status(&application) }, &secrets(&application, &[]))))
+            (View::Status, [application]) => {
+                let status = status(application);
+                let operator = convert(&self.operator_of(&status).await);
+                Ok(Redacted::new(&Status { operator, ..status }, &secrets(application, &[])))
             }
-            View::Why => {
-                let application = application(self.cluster, scope).await?;
-                let id = identity(scope, &application)?;
-                Ok(Some(Box::pin(self.why(&id, &application, options.show_secrets)).await))
+            (View::Why, [application]) => {
+                Ok(Box::pin(self.why(&identity(scope, application)?, application, options.show_secrets)).await)
             }
-            View::Tree => {
-                let application = application(self.cluster, scope).await?;
-                let tree = Box::pin(self.tree(&identity(scope, &application)?, &application)).await;
-                let secrets = secrets(&application, &tree.rendered);
+            (View::Tree, [application]) => {
+                let tree = Box::pin(self.tree(&identity(scope, application)?, application)).await;
+                let secrets = secrets(application, &tree.rendered);
                 let objects = tree.roots.iter().map(tree::Node::document).collect();
-                Ok(Some(Redacted::new(&Tree { application: row(&application), objects, notes: tree.notes }, &secrets)))
+                Ok(Redacted::new(&Tree { application: row(application), objects, notes: tree.notes }, &secrets))
             }
-            View::History if options.revision.is_none() => {
-                let id = identity(scope, &application(self.cluster, scope).await?)?;
-                super::history::document(self.cluster, &id, options.show_secrets).await.map(Some)
+            (View::History, [application]) => {
+                super::history::document(self.cluster, &identity(scope, application)?, options.show_secrets).await
             }
-            _ => Ok(None),
+            _ => Err(not_found(scope)),
+        }
+    }
+
+    pub(super) async fn operator_of(&self, status: &Status) -> Operator {
+        match status.summary.standalone_release {
+            Some(_) => Operator::Unknown("the release was installed without one".to_owned()),
+            None => self.operator(status.summary.namespace.as_deref()).await,
         }
     }
 
@@ -178,6 +196,7 @@ fn summary(application: &Value) -> ApplicationSummary {
         version: text(version),
         current_version: text(&status["currentVersion"]["version"]),
         maintenance: text(&spec["maintenance"]),
+        standalone_release: text(&application[STANDALONE_RELEASE]),
         state: status["summary"]["state"].as_str().unwrap_or("Unknown").to_owned(),
         message: text(&status["summary"]["message"]),
         ready: list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),

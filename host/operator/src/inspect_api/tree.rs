@@ -123,12 +123,17 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     }
     let mut workloads = Vec::new();
     for namespace in namespaces.into_iter().take(NAMESPACES) {
+        let mut forbidden = Vec::new();
         for (group, kind) in WORKLOADS {
             let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
             match cluster.list(&gvk, Some(namespace), "").await {
                 Ok(objects) => workloads.extend(objects),
+                Err(error) if error.code() == Some(403) => forbidden.push(kind),
                 Err(error) => notes.push(error.chain()),
             }
+        }
+        if !forbidden.is_empty() {
+            notes.push(format!("it is forbidden to list these kinds in {namespace}: {}", forbidden.join(", ")));
         }
     }
     // Helm hooks, and what hooks of the package have made.

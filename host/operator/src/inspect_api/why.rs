@@ -29,12 +29,8 @@ pub fn quoted(word: &str) -> String {
 }
 
 pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -> Diagnosis {
-    let (mut diagnosis, origin) = diagnose(
-        status,
-        &reader.operator(status.summary.namespace.as_deref()).await,
-        reader.operator_namespace,
-        &tree.roots,
-    );
+    let operator = reader.operator_of(status).await;
+    let (mut diagnosis, origin) = diagnose(status, &operator, reader.operator_namespace, &tree.roots);
     diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
     diagnosis.notes.extend_from_slice(&tree.notes);
     for Node { object, .. } in worst_path(&tree.roots) {
@@ -78,7 +74,10 @@ fn diagnose<'a>(
 ) -> (Diagnosis, Option<&'a Node>) {
     let application = status.summary.subject();
     let mut it = Findings { application: application.clone(), ..Findings::default() };
-    it.operator(status, operator, operator_namespace);
+    let has_operator = status.summary.standalone_release.is_none();
+    if has_operator {
+        it.operator(status, operator, operator_namespace);
+    }
     if let Some(module) = status.blocked_by.as_ref().and_then(|it| it.module.as_ref()) {
         it.suggest(format!("barbless why {}", quoted(&format!("module/{module}"))), "the module that blocks it");
     }
@@ -107,6 +106,7 @@ fn diagnose<'a>(
             it.suggest("barbless queue dump module/".to_owned(), "what the operator is doing");
         }
     }
+    it.next.retain(|it| has_operator || !it.command.starts_with("barbless"));
     let diagnosis = Diagnosis {
         application,
         state: status.summary.state.clone(),

@@ -1,4 +1,4 @@
-//! Flags of the operator's HTTPS server. `docs/operating/debugging.md` lists the permissions that it needs.
+//! Flags of the operator's HTTPS server. `docs/reference/inspect-api.md` lists the permissions that it needs.
 
 use std::net::SocketAddr;
 

@@ -6,7 +6,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::NoSuchRevision;
 use barbless_domain::request::{ROLLBACK_TO, Requests};
-use barbless_engine::documents::{Revision, RollbackResult, Status, convert};
+use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult, Status, convert};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report};
 use barbless_operator::inspect_api::errors::refusal;
@@ -14,8 +14,8 @@ use barbless_operator::inspect_api::leader::NO_SUCH_HOOK;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
 use barbless_operator::inspect_api::status;
 
-use super::print;
 use super::session::Session;
+use super::{print, text};
 use crate::cli::Rollback;
 
 const POLL: Duration = Duration::from_millis(500);
@@ -23,29 +23,68 @@ const POLL: Duration = Duration::from_millis(500);
 pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
-    let id = status::identity(&scope, &session.within(status::application(&session.cluster, &scope)).await?)?;
+    let id = identity(&session, &scope).await?;
     let name = spelled(scope.namespace(), id.name());
-    let query = Query { scope: scope.clone(), view: View::History, options: Options::default() };
-    let history = session.items::<Revision>(&query).await;
-    let revision = match (history, args.revision) {
+    let revision = match (history(&session, &scope).await, args.revision) {
         // A user who may not read the records can still name a revision. The operator checks it.
         (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
         (history, wanted) => choose(&history?, wanted).map_err(|report| report.at(&name))?,
     };
+    if args.dry_run {
+        let options = Options { revision: Some(revision), plan_rollback: Some(true), ..Options::default() };
+        let plans: Vec<RollbackPlan> = session.items(&Query { scope, view: View::History, options }).await?;
+        let plan = plans.into_iter().next().unwrap_or_default();
+        print(&plan, args.output, true, text::rollback_plan)?;
+        let refusal = plan.problem.map(|it| Report { hint: it.hint, ..Report::new(&it.reason, it.message).at(&name) });
+        return refusal.map_or(Ok(Exit::Ok), Err);
+    }
+    let document = RollbackResult { done: args.wait, ..request(&session, &scope, &id, revision).await? };
     let value = revision.to_string();
-    let annotate = session.cluster.annotate_application(&id, ROLLBACK_TO, Some(&value));
-    session.within(async { annotate.await.map_err(refusal) }).await?;
     if args.wait {
         let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &id, &value))).await;
         let late = || Report::new(Code::TimedOut.as_str(), format!("the rollback goes on after {:?}", args.timeout));
         waited.map_err(|_| late().hint(format!("see barbless why {name}")))?.map_err(|report| report.at(&name))?;
     }
-    let namespace = scope.namespace().map(str::to_owned);
-    let document = RollbackResult { namespace, name: id.name().to_owned(), revision, done: args.wait };
     print(&document, args.output, true, |it: &RollbackResult, _| {
         let outcome = if it.done { "rolled back" } else { "rollback requested" };
         format!("{}: {outcome} to revision {}\n", spelled(it.namespace.as_deref(), &it.name), it.revision)
     })
+}
+
+/// Requests a rollback whose plan started from the revision `from`, unless there is a newer one by now.
+pub(crate) async fn request_reviewed(
+    session: &Session,
+    scope: &Scope,
+    revision: u32,
+    from: u32,
+) -> Result<RollbackResult, Report> {
+    let history = history(session, scope).await?;
+    if history.last().is_none_or(|last| last.revision != from) {
+        return Err(Report::new(Code::RequestChanged.as_str(), "the release has changed since the plan was made")
+            .hint("review the plan again"));
+    }
+    request(session, scope, &identity(session, scope).await?, choose(&history, Some(revision))?).await
+}
+
+async fn identity(session: &Session, scope: &Scope) -> Result<ApplicationId, Report> {
+    status::identity(scope, &session.within(status::application(&session.cluster, scope)).await?)
+}
+
+async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
+    session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
+}
+
+async fn request(
+    session: &Session,
+    scope: &Scope,
+    id: &ApplicationId,
+    revision: u32,
+) -> Result<RollbackResult, Report> {
+    let value = revision.to_string();
+    let annotate = session.cluster.annotate_application(id, ROLLBACK_TO, Some(&value));
+    session.within(async { annotate.await.map_err(refusal) }).await?;
+    let namespace = scope.namespace().map(str::to_owned);
+    Ok(RollbackResult { namespace, name: id.name().to_owned(), revision, done: false })
 }
 
 /// Unlike `helm rollback`, the default skips failed revisions.

@@ -13,14 +13,14 @@ use barbless_engine::run_store::Recording;
 use barbless_engine::setup;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, bad_name};
 use barbless_operator::inspect_api::replica::Replica;
-use barbless_operator::inspect_api::status::{Operator, Reader};
+use barbless_operator::inspect_api::status::{self, Operator, Reader};
 use barbless_operator::inspect_api::{leader, why};
 use clap::{Args as _, FromArgMatches as _};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::dev_client::DevClient;
-use super::{client, text};
+use super::{client, releases, text};
 use crate::cli::Connection;
 
 pub(crate) struct Session {
@@ -92,10 +92,31 @@ impl Session {
         }
     }
 
+    /// The Application or Module of a scope, or else a release of that name that has no operator.
+    pub(crate) async fn application(&self, scope: &Scope) -> Result<Value, Report> {
+        match status::application(&self.cluster, scope).await {
+            Err(absent) => Ok(Box::pin(releases::instead_of(&self.cluster, scope, absent)).await?.swap_remove(0)),
+            found => found,
+        }
+    }
+
+    /// What the API server alone can answer.
+    async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
+        let flags = self.flags();
+        let reader = self.reader(&flags);
+        match Box::pin(reader.read(query)).await {
+            Err(absent) if query.options.label_selector.is_none() => {
+                let releases = Box::pin(releases::instead_of(&self.cluster, &query.scope, absent)).await?;
+                Box::pin(reader.describe(query, &releases)).await.map(Some)
+            }
+            read => read,
+        }
+    }
+
     /// The response as it is on the wire.
     pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
         self.within(async {
-            match (Box::pin(self.reader(&self.flags()).read(query)).await?, &self.local, DevClient::of(&self.config)) {
+            match (Box::pin(self.read(query)).await?, &self.local, DevClient::of(&self.config)) {
                 (Some(document), ..) => Ok(document.into_json()),
                 (None, Some(replica), _) => {
                     Box::pin(leader::document(&**replica, query)).await.map(Redacted::into_json)

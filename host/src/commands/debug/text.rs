@@ -1,8 +1,8 @@
 //! The documents for a terminal. Every text goes through [`cell`]: packages and workloads have a say in most of them.
 
 use barbless_engine::documents::{
-    AnnotationChange, ApplicationRow, Diagnosis, Dump, List, Queue, RenderedObject, Revision, RevisionChanges,
-    Scheduling, Snapshot, Status, Task, Tree, TreeObject,
+    AnnotationChange, ApplicationRow, Diagnosis, Dump, List, ObjectChange, Queue, RenderedObject, Revision,
+    RevisionChanges, RollbackPlan, Scheduling, Snapshot, Status, Task, Tree, TreeObject,
 };
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Report, printable};
@@ -94,7 +94,7 @@ pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String 
     let rows = list.items.iter().map(|row| &row.summary).map(|it| {
         cells![
             it.namespace,
-            it.name,
+            it.standalone_release.as_ref().unwrap_or(&it.name).clone(),
             it.package,
             it.version,
             it.state,
@@ -133,9 +133,25 @@ pub(super) fn history(list: &List<Revision>, style: Style) -> String {
 }
 
 pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
-    let (mut text, mut budget) =
-        (revisions(list.items.iter().map(|it| &it.revision), style), difference::Budget::default());
-    for change in list.items.iter().flat_map(|it| &it.changes) {
+    revisions(list.items.iter().map(|it| &it.revision), style) + &changes(list.items.iter().flat_map(|it| &it.changes))
+}
+
+pub(super) fn rollback_plan(plan: &RollbackPlan, _: Style) -> String {
+    let mut text = format!("A rollback from revision {} to revision {} ", plan.from, plan.revision);
+    text += match plan.problem {
+        Some(_) => "would not be applied.\n",
+        None if plan.changes.is_empty() => "would change no object.\n",
+        None => "would change these objects.\n",
+    };
+    if !plan.needs_approval.is_empty() {
+        text += &format!("It would wait for approval to delete {}.\n", cell(&plan.needs_approval.join(", ")));
+    }
+    text + &changes(plan.changes.iter())
+}
+
+fn changes<'a>(changes: impl Iterator<Item = &'a ObjectChange>) -> String {
+    let (mut text, mut budget) = (String::new(), difference::Budget::default());
+    for change in changes {
         text += &format!("\n{}\n", cell(&change.object));
         text.extend(change.edits.iter().map(|it| format!("  # {}\n", cell(it))));
         let lines = difference::of(change.before.as_ref(), change.after.as_ref(), &mut budget);

@@ -18,8 +18,9 @@ use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use super::object;
 use crate::commands::debug::approve::{Pending, Review};
-use crate::commands::debug::{Session, requests};
+use crate::commands::debug::{Session, requests, rollback};
 use crate::commands::replay::Repeated;
 
 struct Api {
@@ -46,6 +47,11 @@ enum Action {
     Approve {
         id: String,
     },
+    /// `from` is the last revision of the plan that the user has reviewed.
+    Rollback {
+        revision: u32,
+        from: u32,
+    },
     Replay {
         run: u64,
     },
@@ -57,12 +63,16 @@ enum Action {
 pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken) -> Router {
     let inspect = async |api, uri: Uri| answer(api, async move |api| api.inspect(&uri).await).await;
     let review = async |api, extract::Query(query)| answer(api, async move |api| api.review(&query).await).await;
+    let object = async |api, extract::Query(query)| {
+        answer(api, async move |api| api.session.within(object::document(&api.session, &query)).await).await
+    };
     Router::new()
         .route("/api/v1/{*path}", get(inspect))
         .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.session.describe(api.is_dev))))
         .route("/api/ui/modules", get(async |api| answer(api, Api::modules).await))
         .route("/api/ui/operator", get(async |api| answer(api, async |api| Ok(api.session.operator().await)).await))
         .route("/api/ui/review", get(review))
+        .route("/api/ui/object", get(object))
         .route(
             "/api/ui/actions",
             post(async |api, body: Bytes| answer(api, async move |api| api.act(&body).await).await),
@@ -126,6 +136,9 @@ impl Api {
                     Some(approval) => json!({"id": id, "approval": approval}),
                     None => json!({"id": id, "approved": true}),
                 })
+            }
+            Action::Rollback { revision, from } => {
+                Ok(json!(Box::pin(rollback::request_reviewed(session, &scope, revision, from)).await?))
             }
             Action::Replay { run } => self.repeat(scope, run).await?.comparison(),
             Action::TestCase { run } => {

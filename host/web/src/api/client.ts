@@ -75,6 +75,7 @@ export type Action =
   | { action: "retry" }
   | { action: "skip"; hooks: string[]; deleteHooks: boolean; undo: boolean }
   | { action: "approve"; id: string }
+  | { action: "rollback"; revision: number; from: number }
   | { action: "replay" | "testCase"; run: number };
 
 export const perform = (subject: Subject, action: Action) =>

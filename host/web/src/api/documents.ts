@@ -36,6 +36,8 @@ export interface ApplicationRow {
   pending: string | null;
   ready: boolean;
   repository: string | null;
+  /** The name of a release that was installed without an operator, and so has no Application. */
+  standaloneRelease?: string;
   state: string;
   version: string | null;
 }
@@ -207,6 +209,33 @@ export interface ObjectChange {
   object: string;
 }
 
+export interface ObjectDifference {
+  /** Only the fields that the revision sets. Null if the object does not exist. */
+  live: unknown;
+  released: unknown;
+}
+
+export interface ObjectEvent {
+  count: number;
+  lastSeen: string | null;
+  message: string;
+  reason: string;
+  type: string;
+}
+
+export interface ObjectManifest {
+  /** Of a Pod, init containers last. */
+  containers: PodContainer[];
+  /** Null if the fields that the revision sets are unchanged. */
+  difference: ObjectDifference | null;
+  /** Null if the object does not exist. */
+  live: unknown;
+  /** What could not be read. */
+  notes: string[];
+  /** The newest revision that has the object. Null if none has, or the records cannot be read. */
+  revision: number | null;
+}
+
 /** A write that a hook requested, with its result. */
 export interface Operation {
   /** Why this operation was denied. All operations of the run are then skipped. */
@@ -287,6 +316,13 @@ export interface PlannedOperation {
   operation: string;
 }
 
+export interface PodContainer {
+  /** It waits to be restarted, so only its previous instance has a log. */
+  isRestarting: boolean;
+  name: string;
+  restarts: number;
+}
+
 export interface Queue {
   length: number;
   name: string;
@@ -358,6 +394,19 @@ export interface RevisionChanges {
   status: string;
   updated: string | null;
   version: string;
+}
+
+/** What a rollback would do now. */
+export interface RollbackPlan {
+  changes: ObjectChange[];
+  /** The last revision. */
+  from: number;
+  /** The objects with data whose deletion would wait for approval. */
+  needsApproval: string[];
+  /** Why it would be refused, or fail. */
+  problem: TaskError | null;
+  /** The revision to go back to. */
+  revision: number;
 }
 
 /** The result of `rollback`. */
@@ -539,6 +588,8 @@ export interface Status {
   repository: string | null;
   skipDeleteHooks: boolean;
   skippedHooks: string[];
+  /** The name of a release that was installed without an operator, and so has no Application. */
+  standaloneRelease?: string;
   state: string;
   suspensionStep: string | null;
   tip: string | null;

@@ -17,6 +17,7 @@ import { type Column, Table } from "../components/table";
 import { Relative } from "../components/time";
 import { matches, number } from "../format";
 import { setFilters, useFilters } from "../router";
+import { ModuleOrder } from "./module-order";
 
 const urgency = (state: string | null) => TONES.indexOf(toneOf(state));
 const kindOf = (row: Row) => (row.namespace === null ? "Module" : "Application");
@@ -32,13 +33,8 @@ function sorted(rows: Row[]): Row[] {
 
 export function Version({ row }: { row: Pick<Row, "version" | "currentVersion"> }) {
   const { version, currentVersion } = row;
-  return (
-    <>
-      {currentVersion && version && currentVersion !== version
-        ? `${currentVersion} → ${version}`
-        : version || currentVersion}
-    </>
-  );
+  const isChanging = currentVersion && version && currentVersion.replace(/^v/, "") !== version.replace(/^v/, "");
+  return <>{isChanging ? `${currentVersion} → ${version}` : version || currentVersion}</>;
 }
 
 export const PACKAGE_COLUMN: Column<Row> = {
@@ -199,6 +195,7 @@ export function ApplicationsScreen() {
         {kind !== "Module" && <CliFooter words={["get", ...(scope ? ["-n", scope] : ["-A"])]} />}
         {hasModules && kind !== "Application" && <CliFooter words={["get", "module/"]} />}
       </div>
+      {hasModules && kind !== "Application" && <ModuleOrder />}
     </>
   );
 }

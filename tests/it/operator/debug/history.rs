@@ -26,11 +26,46 @@ async fn rollback_restores_a_revision_of_the_history() {
     assert_eq!(desk.run("history web --revision 9").await.0, 5);
     let (exit, text) = desk.run("rollback web 9").await;
     assert!(exit != 0 && text.contains("NoSuchRevision"), "{text}");
+    let planned =
+        ["from revision 2 to revision 1", "ConfigMap/web-config", "-  version: \"2.0.0", "+  version: \"1.0.0"];
+    desk.shows("rollback web --dry-run", &planned).await;
+    assert_eq!(desk.json("history web", &[]).await["items"].as_array().unwrap().len(), 2);
     let (exit, text) = desk.run("rollback web --wait").await;
     assert!(exit == 0 && text.contains("rolled back to revision 1"), "{text}");
     assert_eq!(stage.config_map("web-config").await["data"]["version"], "1.0.0");
     let last = &desk.json("history web", &[]).await["items"][2];
     assert_eq!([&last["revision"], &last["rollbackOf"], &last["status"]], [&json!(3), &json!(1), &json!("deployed")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_plan_of_a_rollback_names_the_data_that_it_deletes_and_why_it_is_refused() {
+    let desk = Desk::new().await;
+    let stage = &desk.stage;
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+                 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    let secret =
+        |text: &str| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: key}}, stringData: {{a: {text}}}}}");
+    stage.publish(&plain("shop", "1.0.0", "").with("templates/key.yaml", &secret("made-up-old")));
+    let second = plain("shop", "2.0.0", "").with("templates/key.yaml", &secret("made-up-new"));
+    stage.publish(&second.with("templates/claim.yaml", claim));
+    let _operator = desk.operator().await;
+    stage.install("web", "shop", json!({})).await;
+    stage.ready("web").await;
+    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
+    stage.shows("web", "version", json!("2.0.0")).await;
+    stage.ready("web").await;
+
+    let plan = desk.json("rollback web 1 --dry-run", &[]).await;
+    let removed = plan["changes"].as_array().unwrap().iter().filter(|it| it["after"].is_null());
+    assert_eq!(Vec::from_iter(removed.map(|it| &it["object"])), ["PersistentVolumeClaim/data"]);
+    assert!(plan["needsApproval"][0].as_str().unwrap().contains("data"), "{plan}");
+    assert!(plan.to_string().contains("(redacted: after)") && !plan.to_string().contains("made-up"), "{plan}");
+
+    stage.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    stage.until("web", "in maintenance", |it| it["status"]["observedGeneration"] == 3).await;
+    let (exit, text) = desk.run("rollback web 1 --dry-run").await;
+    assert!(exit != 0 && text.contains("InMaintenance"), "{text}");
+    assert!(stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["deletionTimestamp"].is_null());
 }
 
 #[tokio::test(flavor = "multi_thread")]

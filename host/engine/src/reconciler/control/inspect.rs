@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::approval::PendingDeletion;
 use barbless_domain::event::{Desired, Failure};
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
@@ -25,9 +26,10 @@ use crate::documents::{
 };
 use crate::format::{moment, spelled, text_of};
 use crate::reconciler::environment::clock::now;
-use crate::reconciler::environment::locked;
+use crate::reconciler::environment::{into_failure, locked};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::release::planning::planned;
+use crate::reconciler::release::rollback;
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
 use crate::run_store::shown;
@@ -84,6 +86,17 @@ impl Inspection {
         self.plan =
             Some(Box::pin(planned(&self.parts.release, &intent, desired.maintenance, desired.take_over)).await?.plan);
         Ok(())
+    }
+
+    /// The plan of a rollback and the deletion that it would wait for, by the code that a rollback uses. Nothing is written.
+    pub async fn foresee_rollback(
+        &self,
+        history: &[Record],
+        revision: u32,
+    ) -> Result<(Arc<Plan>, Option<PendingDeletion>), Failure> {
+        self.app.no_rollback().map_or(Ok(()), Err)?;
+        let foreseen = Box::pin(rollback::foresee(&self.parts.release, &self.app.intent(), history, revision)).await;
+        foreseen.map_err(|answer| into_failure(&answer))
     }
 
     /// What is secret in its objects, snapshots, values and runs.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::{NewRevision, Record};
+use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::DataAtRisk;
@@ -11,7 +12,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
-    PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
+    Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -46,19 +47,48 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
         Ok(history) => history,
         Err(failure) => return Answer::Failed(failure),
     };
+    match is_needed(release, intent, &history, revision) {
+        Ok(true) => {
+            Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
+        }
+        Ok(false) => Answer::Done,
+        Err(failure) => Answer::Refused(failure),
+    }
+}
+
+/// False if the last revision is this rollback already. The error is the reason to refuse it.
+fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Failure> {
     let target = history.iter().find(|it| it.revision == revision);
-    let rotated = target.map(|target| restored_objects(intent, &history, target).1).unwrap_or_default();
+    let rotated = target.map(|target| restored_objects(intent, history, target).1).unwrap_or_default();
     let (stored, rotated) =
         (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
-    match revisions::check_rollback(&stored, revision, &rotated) {
-        Ok(RollbackVerdict::Proceed) => {}
-        Ok(RollbackVerdict::AlreadyDone) => return Answer::Done,
-        Ok(RollbackVerdict::NotAuthentic) => {
-            return Answer::Refused(records::not_authentic(&release.env, &format!("v{revision}")));
-        }
-        Err(failure) => return Answer::Refused(failure),
+    match revisions::check_rollback(&stored, revision, &rotated)? {
+        RollbackVerdict::Proceed => Ok(true),
+        RollbackVerdict::AlreadyDone => Ok(false),
+        RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
     }
-    Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
+}
+
+/// The plan of a rollback, and the deletion that it would wait for. It writes nothing.
+pub(crate) async fn foresee(
+    release: &Release,
+    intent: &Intent,
+    history: &[Record],
+    revision: u32,
+) -> Result<(Arc<Plan>, Option<PendingDeletion>), Answer> {
+    is_needed(release, intent, history, revision)?;
+    let PreparedRollback { proposal, .. } = Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+    let data = Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?;
+    let pending = match Box::pin(proposal.foresee(&release.gate, data)).await {
+        Ok(()) => None,
+        Err(Answer::NeedsApproval(pending)) => match pending.subject {
+            PendingSubject::Deletion(deletion) => Some(deletion),
+            _ => return Err(pending.failure.into()),
+        },
+        Err(answer) => return Err(answer),
+    };
+    check_rbac(release, &proposal.plan, &CancellationToken::new()).await?;
+    Ok((proposal.plan, pending))
 }
 
 /// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An

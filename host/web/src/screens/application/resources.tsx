@@ -4,15 +4,13 @@ import { useMemo, useState } from "preact/hooks";
 import type { Tree, TreeObject } from "../../api/documents";
 import type { Resource } from "../../api/resource";
 import { type Subject, spelled } from "../../api/subject";
-import { CliFooter, Kubectl } from "../../components/command";
+import { CliFooter } from "../../components/command";
 import { Search } from "../../components/filters";
 import { Icon } from "../../components/icon";
 import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
-import { State } from "../../components/state";
-import { Relative } from "../../components/time";
-import { qualified } from "../../format";
 import { useFilters } from "../../router";
+import { ObjectDetails } from "./object";
 import { TreeGraph } from "./tree";
 import { type Branch, branchOf } from "./tree-layout";
 
@@ -33,35 +31,6 @@ function find(branch: Branch, id: string): Branch | undefined {
   if (branch.id === id) return branch;
   const next = branch.children.find((child) => `${id}/`.startsWith(`${child.id}/`));
   return next && find(next, id);
-}
-
-function Details({ object, onClose }: { object: TreeObject; onClose: () => void }) {
-  const { group, kind, namespace, name, health, container } = object;
-  const where = namespace ? ["-n", namespace] : [];
-  const problem = container?.problem ?? health?.message;
-  return (
-    <section class="details" aria-label="Selected object">
-      <div class="title-row">
-        <h3>
-          {kind} {qualified(namespace, name)}
-        </h3>
-        {health ? <State state={health.status} /> : <span class="muted">No health check</span>}
-        {object.created && (
-          <span class="muted">
-            created <Relative time={object.created} />
-          </span>
-        )}
-        <div class="actions">
-          <button class="icon-button" aria-label="Close details" onClick={onClose}>
-            <Icon name="close" />
-          </button>
-        </div>
-      </div>
-      {problem && <p class="message">{problem}</p>}
-      <Kubectl words={["describe", kind.toLowerCase() + (group && `.${group}`), name, ...where]} />
-      {container && <Kubectl words={["logs", name, ...where, "-c", container.name]} />}
-    </section>
-  );
 }
 
 export function Resources({ subject, tree }: { subject: Subject; tree: Resource<Tree> }) {
@@ -86,7 +55,15 @@ export function Resources({ subject, tree }: { subject: Subject; tree: Resource<
             {root?.children.length ? (
               <div class={root.size > FITTING_MAX ? "tall" : undefined}>
                 <TreeGraph root={root} selected={selected} onSelect={setSelected} />
-                {details && <Details object={details.object} onClose={() => setSelected(undefined)} />}
+                {details && (
+                  <ObjectDetails
+                    key={details.id}
+                    subject={subject}
+                    object={details.object}
+                    isRoot={details === root}
+                    onClose={() => setSelected(undefined)}
+                  />
+                )}
               </div>
             ) : (
               <Empty title={search ? "No object matches the search" : "No objects"}>

@@ -1,23 +1,21 @@
 // The revisions of the release, and what one of them changed.
 
-import type { List, Revision, RevisionChanges } from "../../api/documents";
+import { useState } from "preact/hooks";
+import type { List, Revision, RevisionChanges, Status } from "../../api/documents";
 import { useResource } from "../../api/resource";
 import { type Subject, apiPath, spelled } from "../../api/subject";
-import { Diff } from "../../components/code";
 import { CliFooter } from "../../components/command";
-import { Disclosure } from "../../components/disclosure";
-import { Card, Empty, None } from "../../components/layout";
+import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
-import { Truncated } from "../../components/paging";
 import { State } from "../../components/state";
 import { Relative } from "../../components/time";
 import { count } from "../../format";
 import { setFilters, useFilters } from "../../router";
+import { ObjectChanges } from "./changes";
+import { RollbackDialog } from "./rollback";
 
-/** With more changes than this, only the first diff starts open. */
-const OPEN_MAX = 10;
-
-function Changes({ subject, revision }: { subject: Subject; revision: Revision }) {
+function Changes({ subject, revision, isLast }: { subject: Subject; revision: Revision; isLast: boolean }) {
+  const [isAsking, setAsking] = useState(false);
   const path = apiPath(subject, `history?revision=${revision.revision}`);
   const resource = useResource<List<RevisionChanges>>(path, { once: true, version: revision.status });
   const { comparedWith, changes = [] } = resource.data?.items[0] ?? {};
@@ -26,55 +24,37 @@ function Changes({ subject, revision }: { subject: Subject; revision: Revision }
       title={`Changes in revision ${revision.revision}`}
       count={changes.length}
       aside={
-        resource.data && (
-          <span class="muted">{comparedWith ? `Compared with revision ${comparedWith}` : "No earlier revision"}</span>
-        )
+        <>
+          {resource.data && (
+            <span class="muted">{comparedWith ? `Compared with revision ${comparedWith}` : "No earlier revision"}</span>
+          )}
+          {!isLast && (
+            <button class="button" onClick={() => setAsking(true)}>
+              Roll back…
+            </button>
+          )}
+        </>
       }
     >
       {revision.status === "failed" && <p class="none message">{revision.description}</p>}
       <Loaded resource={resource} what="the changes">
-        {() =>
-          changes.length ? (
-            <Truncated items={changes}>
-              {(shown) =>
-                shown.map(({ object, before, after, edits }, index) => (
-                  <Disclosure
-                    key={`${index} ${object}`}
-                    initiallyOpen={index === 0 || (changes.length <= OPEN_MAX && before != null && after != null)}
-                    summary={
-                      <>
-                        <code class="grow">{object}</code>
-                        <span class="tag">{before == null ? "added" : after == null ? "removed" : "changed"}</span>
-                      </>
-                    }
-                  >
-                    {edits?.map((it) => (
-                      <p key={it} class="none message">
-                        {it}
-                      </p>
-                    ))}
-                    <Diff before={before ?? undefined} after={after ?? undefined} />
-                  </Disclosure>
-                ))
-              }
-            </Truncated>
-          ) : (
-            <None>No object differs.</None>
-          )
-        }
+        {() => <ObjectChanges changes={changes} />}
       </Loaded>
       <CliFooter words={["history", spelled(subject), "--revision", revision.revision]} />
+      {isAsking && <RollbackDialog subject={subject} revision={revision.revision} onClose={() => setAsking(false)} />}
     </Card>
   );
 }
 
-export function Revisions({ subject }: { subject: Subject }) {
+export function Revisions({ subject, status }: { subject: Subject; status: Status }) {
   const history = useResource<List<Revision>>(apiPath(subject, "history"));
   const chosen = useFilters()("revision");
   const revisions = history.data?.items.toReversed() ?? [];
   const selected = revisions.find((it) => `${it.revision}` === chosen) ?? revisions[0];
+  // The operator computes diffs, and rolls back.
+  const hasChanges = selected !== undefined && !status.standaloneRelease;
   return (
-    <div class={selected ? "columns list-first" : undefined}>
+    <div class={hasChanges ? "columns list-first" : undefined}>
       <Card title="Revisions" count={revisions.length}>
         <Loaded resource={history} what="the revisions">
           {() =>
@@ -102,7 +82,9 @@ export function Revisions({ subject }: { subject: Subject }) {
           }
         </Loaded>
       </Card>
-      {selected && <Changes key={selected.revision} subject={subject} revision={selected} />}
+      {hasChanges && (
+        <Changes key={selected.revision} subject={subject} revision={selected} isLast={selected === revisions[0]} />
+      )}
     </div>
   );
 }

@@ -28,6 +28,9 @@ const TABS = [
   { path: "conditions", label: "Conditions", Content: Conditions },
 ] as const;
 
+/** The views that need no operator. */
+const STANDALONE_TABS = [TABS[1], TABS[2]] as const;
+
 /** A link only if it is an HTTP or HTTPS URL. */
 function ExternalLink({ url, description }: { url: string; description?: string }) {
   if (!/^https?:\/\//i.test(url)) return <p title={description}>{url}</p>;
@@ -100,14 +103,16 @@ function Notices({ subject, status, onUnskip }: { subject: Subject; status: Stat
 
 export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: string }) {
   const status = useResource<Status>(apiPath(subject, "status"));
-  const tree = useResource<Tree>(tab === "resources" ? apiPath(subject, "tree") : null);
+  const isStandalone = Boolean(status.data?.standaloneRelease);
+  const tabs = isStandalone ? STANDALONE_TABS : TABS;
+  const current = tabs.find(({ path }) => path === tab) ?? tabs[0];
+  const tree = useResource<Tree>(current.path === "resources" ? apiPath(subject, "tree") : null);
   // Both views read every object. A link to the resources gets its tree first.
   const mayDiagnose = useRef(false);
   mayDiagnose.current ||= tab !== "resources" || Boolean(tree.data ?? tree.error);
   const why = useResource<Diagnosis>(mayDiagnose.current ? apiPath(subject, "why") : null);
   const [dialog, setDialog] = useState<"retry" | "skip" | "unskip">();
   const close = () => setDialog(undefined);
-  const current = TABS.find(({ path }) => path === tab) ?? TABS[0];
   return (
     <>
       <PageHeader
@@ -122,7 +127,8 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
         }
         badges={status.data && <State state={status.data.state} />}
         actions={
-          status.data && (
+          status.data &&
+          !isStandalone && (
             <>
               <button class="button" onClick={() => setDialog("retry")}>
                 <Icon name="retry" />
@@ -144,7 +150,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
             <Notices subject={subject} status={it} onUnskip={() => setDialog("unskip")} />
             <Why subject={subject} status={it} why={why} />
             <nav class="tabs" aria-label="Views">
-              {TABS.map(({ path, label }) => (
+              {tabs.map(({ path, label }) => (
                 <a key={path} href={pageOf(subject, path)} aria-current={path === current.path ? "page" : undefined}>
                   {label}
                 </a>

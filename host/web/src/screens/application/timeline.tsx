@@ -24,7 +24,7 @@ interface Entry {
   title: string;
   outcome: string;
   run?: RunSummary;
-  /** Earlier successful runs of the same schedule that this entry stands for. */
+  /** Earlier runs of the same schedule, or earlier failures of the same kind, that this entry stands for. */
   repeats: number;
 }
 
@@ -64,23 +64,30 @@ function entryOfStep({ what, started, ms, outcome, failed }: Step): Entry {
 /** Orders entries that started in the same millisecond: a step that outlasted it must have been the last. */
 const rank = (entry: Entry) => (entry.run ? 1 : entry.us ? 2 : 0);
 
-/** Keeps frequent schedules from pushing everything else off the page. */
+/** Keeps frequent schedules and retries from pushing everything else off the page. */
 function withoutRepeats(entries: Entry[]): Entry[] {
-  const newest = new Map<string, Entry>();
+  const schedules = new Map<string, Entry>();
+  const failures = new Map<string, Entry>();
+  const causeOf = ({ run, outcome }: Entry) => (run ? `${run.binding} ${run.result} ${run.message}` : outcome);
   return entries.filter((entry) => {
-    if (entry.run?.binding !== "schedule" || entry.tone !== "good") {
-      newest.clear();
-      return true;
+    const isFailure = entry.tone === "bad";
+    const isSchedule = entry.run?.binding === "schedule" && entry.tone === "good";
+    const later = (isFailure ? failures : schedules).get(entry.title);
+    if (later && (isSchedule || (isFailure && causeOf(later) === causeOf(entry)))) {
+      later.repeats++;
+      return false;
     }
-    const first = newest.get(entry.title);
-    if (first) first.repeats++;
-    else newest.set(entry.title, entry);
-    return !first;
+    if (isSchedule) schedules.set(entry.title, entry);
+    else schedules.clear();
+    if (isFailure) failures.set(entry.title, entry);
+    else failures.delete(entry.title);
+    return true;
   });
 }
 
 function Line({ subject, entry, longestUs }: { subject: Subject; entry: Entry; longestUs: number }) {
   const { run } = entry;
+  const earlier = `and ${count(entry.repeats, entry.tone === "bad" ? "identical failure" : "earlier run")}`;
   return (
     <li class={`${entry.tone} ${run ? "run" : "step"}`}>
       <Clock time={entry.started} />
@@ -100,11 +107,12 @@ function Line({ subject, entry, longestUs }: { subject: Subject; entry: Entry; l
             <span class="step-name">{entry.title}</span>
           )}
           {entry.outcome !== "done" && <span class="muted message">{entry.outcome}</span>}
-          {entry.repeats > 0 && (
-            <a href={`${pageOf(subject, "timeline")}?${new URLSearchParams({ hook: entry.title })}`}>
-              and {count(entry.repeats, "earlier run")}
-            </a>
-          )}
+          {entry.repeats > 0 &&
+            (run ? (
+              <a href={`${pageOf(subject, "timeline")}?${new URLSearchParams({ hook: entry.title })}`}>{earlier}</a>
+            ) : (
+              <span class="muted">{earlier}</span>
+            ))}
         </span>
         {run?.message && <p class="message problem">{run.message}</p>}
       </div>

@@ -84,20 +84,21 @@ function Findings({ subject, diagnosis }: { subject: Subject; diagnosis: Diagnos
 export function Why({ subject, status, why }: { subject: Subject; status: Status; why: Resource<Diagnosis> }) {
   // The diagnosis is slower and is polled less often. One for another state would contradict the header.
   const diagnosis = why.data?.state === status.state ? why.data : undefined;
-  const isReady = status.state === "Ready";
+  const isReady = status.state === "Ready" || status.state === "deployed";
   const hasCauses = Boolean(diagnosis?.causes.length);
   const hasFindings = hasCauses || (!isReady && Boolean(diagnosis?.tip || diagnosis?.next.length));
   const [open, setOpen] = useState(true);
   const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
   const state = status.state.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
   const isClean = diagnosis?.notes.length === 0;
-  const ready = hasCauses ? "Ready, but something needs attention" : isClean ? "Ready. No problems found." : "Ready.";
+  const verdict = hasCauses ? ", but something needs attention" : isClean ? ". No problems found." : ".";
+  const ready = `${status.state === "Ready" ? "Ready" : "Deployed"}${verdict}`;
   return (
     <section class={`card why ${tone}`} aria-label="Diagnosis">
       <div class="why-header">
         <Icon name={tone} />
         <div class="grow">
-          <h2>{isReady ? ready : `Why it ${status.state === "Failed" ? "has" : "is"} ${state}`}</h2>
+          <h2>{isReady ? ready : `Why it ${state === "failed" ? "has" : "is"} ${state}`}</h2>
           {status.message && <p class="message">{status.message}</p>}
           {diagnosis?.notes.map((note, index) => (
             <p key={index} class="message muted">
