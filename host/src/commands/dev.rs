@@ -197,7 +197,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
         ui.finish();
         summarise(args, &session, &result, begun)
     } else {
-        let result = stay(args, &mut session, &mut ui, watcher).await;
+        let result = stay(args, &mut session, &mut ui, watcher, web.as_ref().map(|it| it.url.as_str())).await;
         ui.finish();
         result
     };
@@ -353,8 +353,7 @@ fn forward(notices: &Notices) -> mpsc::Receiver<Notice> {
 
 /// Install, change, delete. Returns the StatefulSets that existed meanwhile.
 async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec<Value>, Report> {
-    let installed = |app: &App| app.is_idle() && app.status().summary.state == "Ready";
-    wait(session, ui, "installing", installed).await?;
+    wait(session, ui, "installing", is_installed).await?;
     let mut sets = stateful_sets(&session.cluster).await?;
     let changes = !script.change.settings.is_empty() || !script.change.objects.is_empty();
     if changes {
@@ -368,7 +367,7 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
             let seen = seen?;
             generation = generation.max(seen.desired.generation);
         }
-        wait(session, ui, "changing", move |app| installed(app) && app.status().observed_generation >= generation)
+        wait(session, ui, "changing", move |app| is_installed(app) && app.status().observed_generation >= generation)
             .await?;
     }
     run_schedules(session, ui).await?;
@@ -401,6 +400,10 @@ async fn run_schedules(session: &mut Session, ui: &mut Ui) -> Result<(), Report>
         wait(session, ui, "running a schedule", |app| app.is_idle() && ran(&services, &hook, &schedule)).await?;
     }
     Ok(())
+}
+
+fn is_installed(app: &App) -> bool {
+    app.is_idle() && app.status().summary.state == "Ready"
 }
 
 /// Shows what happens until the application is as wanted. A failure that nobody means to repeat ends it.
@@ -462,12 +465,24 @@ fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Su
 }
 
 /// Shows what happens until the user has enough.
-async fn stay(args: &Dev, session: &mut Session, ui: &mut Ui, mut watcher: reload::Watcher) -> Result<Exit, Report> {
+async fn stay(
+    args: &Dev,
+    session: &mut Session,
+    ui: &mut Ui,
+    mut watcher: reload::Watcher,
+    mut url: Option<&str>,
+) -> Result<Exit, Report> {
     let mut stopped = std::pin::pin!(interrupted());
     loop {
         let handle = session.handle.clone();
         tokio::select! {
             Some(notice) = session.notices.recv() => ui.notice(&notice),
+            Some(_) = handle.wait_for(is_installed), if url.is_some() => {
+                while let Ok(notice) = session.notices.try_recv() {
+                    ui.notice(&notice);
+                }
+                ui.heading(&format!("└─ ready. Open {} or press Ctrl-C to stop", url.take().unwrap_or_default()));
+            }
             _ = handle.wait_for(App::is_finished) => return Ok(Exit::Ok),
             () = &mut stopped => return Ok(Exit::Ok),
             () = watcher.changed() => {
