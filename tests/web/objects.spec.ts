@@ -89,7 +89,7 @@ test("a rollback shows its plan, and is refused if the release has changed since
 });
 
 test("a release without an operator shows the cause of its failing Pod", async ({ page, workspace }) => {
-  await workspace.start(["devcluster", "--port", "0", "--kubeconfig", workspace.kubeconfig], /https:\/\/\S+\s/);
+  await workspace.start(["devcluster", "--port", "0", "--kubeconfig", workspace.kubeconfig], /http:\/\/\S+\s/);
   await workspace.barbless("install", "shop", join(import.meta.dirname, "charts/crash"), "--yes");
   await open(page, await workspace.serve("ui", "--listen", "127.0.0.1:0"));
   await page.getByRole("link", { name: "shop" }).click();

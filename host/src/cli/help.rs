@@ -72,8 +72,7 @@ const GROUPS: [Group; 6] = [
     ),
 ];
 
-const EXAMPLES: &str = "\
-  # Try a chart with your hook, without a cluster
+const EXAMPLES: &str = "  # Try a chart with your hook, without a cluster
   barbless dev ./chart --attach hook.js
 
   # Install both, and find out why the application is not ready
