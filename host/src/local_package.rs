@@ -186,15 +186,28 @@ fn is_values_file(package: &Path, document: &Value) -> bool {
 }
 
 pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
-    let source = bundle::platform::read_package(package)?;
-    if source.manifest_file().is_none() && !source.is_chart() {
-        let hint = match ["package.yml", "module.yml", "Chart.yml"].into_iter().find(|it| source.get(it).is_some()) {
+    let missing = || {
+        let hint = match ["package.yml", "module.yml", "Chart.yml"].into_iter().find(|it| package.join(it).exists()) {
             Some(file) => format!("rename {file} to {}", file.replace(".yml", ".yaml")),
             None => "pass the folder of a package or of a Helm chart, or a chart archive (.tgz)".to_owned(),
         };
-        return Err(Report::new(Code::ManifestMissing.as_str(), "there is no package.yaml and no Chart.yaml")
+        Report::new(Code::ManifestMissing.as_str(), "there is no package.yaml and no Chart.yaml")
             .at(package.display().to_string())
-            .hint(hint));
+            .hint(hint)
+    };
+    // The default is the current folder, which may be a large one that has nothing to do with a package.
+    let is_absent =
+        |file| package.join(file).symlink_metadata().is_err_and(|it| it.kind() == std::io::ErrorKind::NotFound);
+    if package.is_dir()
+        && ["package.yaml", "module.yaml", "Chart.yaml"].into_iter().all(is_absent)
+        && !bundle::platform::is_platform(package)
+        && bundle::platform::around(package).is_none()
+    {
+        return Err(missing());
+    }
+    let source = bundle::platform::read_package(package)?;
+    if source.manifest_file().is_none() && !source.is_chart() {
+        return Err(missing());
     }
     source.manifest().map_err(|problems| Report::from(report::failure_of(&problems)))
 }

@@ -81,6 +81,15 @@ fn a_new_package_has_deckhouse_names_only_on_request() {
 }
 
 #[test]
+fn a_folder_that_is_no_package_is_refused_before_its_files_are_read() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::File::create(folder.path().join("film.mkv")).unwrap().set_len(1 << 30).unwrap();
+    for command in ["lint", "dev", "test", "permissions"] {
+        fails(command, folder.path(), &[], &["ManifestMissing"]);
+    }
+}
+
+#[test]
 fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
     if !has_tools("go") {
         return;
