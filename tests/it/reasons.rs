@@ -42,7 +42,7 @@ const OTHER_WORDS: &[&str] = &[
     // Keys of the template context, headings and other names.
     "Digests Enabled Images Instance Name Package Platform Registry Settings Version CRDs Cluster Deckhouse Default Events \
      Helm Help Kind Kubernetes KubernetesVersion Next Notes PlatformVersion Static StoredPatch Threads Unspecified \
-     Mon Tue Wed Thu Fri Sat Sun Upgrade Wire Ki Mi Gi Unnamed String Username Ada",
+     Mon Tue Wed Thu Fri Sat Sun Upgrade Wire Ki Mi Gi Ti Pi Debug Unnamed String Username Ada",
     // Types of binding contexts in shell-operator.
     "Group Schedule Synchronization",
     // An action and an operation of lifecycle hooks.
