@@ -41,7 +41,9 @@ async fn rollback_restores_a_revision_of_the_history() {
 async fn the_plan_of_a_rollback_names_the_data_that_it_deletes_and_why_it_is_refused() {
     let desk = Desk::new().await;
     let stage = &desk.stage;
-    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+    // The real control plane has no provisioner, so the claim stays pending.
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: \
+                 {werf.io/track-termination-mode: NonBlocking, argocd.argoproj.io/ignore-healthcheck: 'true'}}, \
                  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     let secret =
         |text: &str| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: key}}, stringData: {{a: {text}}}}}");
