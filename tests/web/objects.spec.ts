@@ -58,6 +58,7 @@ test("the details of an object need the user's own permissions", async ({ page, 
   await expect(details).toContainText("You are not allowed to see the log");
   await expect(details).toContainText("You are not allowed to see the Events");
   await expect(details).toContainText("the release cannot be read");
+  await expect(details).toContainText("the list of Secrets cannot be read");
 });
 
 test("a rollback shows its plan, and is refused if the release has changed since", async ({ page, cluster, ui }) => {

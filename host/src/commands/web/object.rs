@@ -1,6 +1,6 @@
 //! One object of an application: its manifest, its Events and its log, read with the user's permissions.
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::{Cluster, Error, Record};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::live_difference::difference;
@@ -51,16 +51,15 @@ pub(super) async fn document(session: &Session, query: &ObjectQuery) -> Result<R
     let application = session.application(&scope).await?;
     let id = status::identity(&scope, &application)?;
     let mut notes = Vec::new();
-    let history = cluster.release_history(&id).await.unwrap_or_else(|error| {
-        notes.push(format!("the release cannot be read, so its secrets are not recognized: {}", error.chain()));
-        Vec::new()
-    });
+    let history = unless_forbidden(cluster.release_history(&id).await, "the release", &mut notes)?;
     let is_listed = Record::inventory_of(&history).iter().any(|it| it.target == target);
     if !is_listed && !id.may_enter(&target.namespace) {
         return Err(Report::new(Code::NotFound.as_str(), format!("{target} is not part of {}", query.application))
             .exit(Exit::NotFound));
     }
-    let secrets = Box::pin(known_secrets(cluster, &application, &history, &target)).await;
+    let listed = Box::pin(namespace_secrets(cluster, &application, &target)).await;
+    let listed = unless_forbidden(listed, "the list of Secrets", &mut notes)?;
+    let secrets = Secrets::of(&listed, [&application]).union(&recorded_secrets(&history));
     let live = async || cluster.get(&target).await.map_err(refusal);
     Ok(match query.part {
         Part::Manifest => {
@@ -72,16 +71,27 @@ pub(super) async fn document(session: &Session, query: &ObjectQuery) -> Result<R
     })
 }
 
+/// A user who may not list Secrets still sees the object, under a note. Any other error fails the request, because less
+/// would be redacted than that user can expect.
+fn unless_forbidden<T>(read: Result<Vec<T>, Error>, source: &str, notes: &mut Vec<String>) -> Result<Vec<T>, Report> {
+    match read {
+        Err(error) if error.code() == Some(403) => {
+            notes.push(format!("{source} cannot be read, so the secrets in it are not redacted: {}", error.chain()));
+            Ok(Vec::new())
+        }
+        read => read.map_err(refusal),
+    }
+}
+
 /// The operator is not asked. What it may have looked up, and what a Pod may print, is in the Secrets of the namespace.
-async fn known_secrets(cluster: &Cluster, application: &Value, history: &[Record], target: &ObjectRef) -> Secrets {
+async fn namespace_secrets(cluster: &Cluster, application: &Value, target: &ObjectRef) -> Result<Vec<Value>, Error> {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
     let namespace = [target.namespace.as_str(), text_of(&application["metadata"]["namespace"])];
-    let listed = match namespace.into_iter().find(|it| !it.is_empty()) {
+    match namespace.into_iter().find(|it| !it.is_empty()) {
         // Release records have this label.
-        Some(namespace) => cluster.list(&gvk, Some(namespace), "owner!=helm").await.unwrap_or_default(),
-        None => Vec::new(),
-    };
-    Secrets::of(&listed, [application]).union(&recorded_secrets(history))
+        Some(namespace) => cluster.list(&gvk, Some(namespace), "owner!=helm").await,
+        None => Ok(Vec::new()),
+    }
 }
 
 fn manifest(mut live: Option<Value>, history: &[Record], target: &ObjectRef, secrets: &Secrets) -> ObjectManifest {

@@ -1,5 +1,6 @@
 //! The server of the web UI. The page is tested in `tests/web`.
 
+use barbless_devcluster::{Fault, Scope};
 use reqwest::{Method, RequestBuilder};
 
 use super::*;
@@ -153,5 +154,28 @@ async fn commands_reach_dev_through_its_kubeconfig() {
     ] {
         let (exit, text) = outcome(&mut program(), line).await;
         assert!(exit == 0 && text.contains(part), "{line}: {text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_read_never_shows_an_object_with_less_redacted() {
+    let desk = Desk::new().await;
+    let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
+    stage.install("web", "shop", json!({})).await;
+    let secret = json!({"metadata": {"name": "db"}, "stringData": {"key": "made-up-password"}});
+    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    let config = json!({"metadata": {"name": "config"}, "data": {"url": "db://app:made-up-password@db"}});
+    stage.send("POST", "api/v1", "configmaps", &config).await.unwrap();
+    let ui = WebUi::start(&desk).await;
+    let path = format!(
+        "/api/ui/object?application={namespace}/web&version=v1&kind=ConfigMap&namespace={namespace}&name=config"
+    );
+    ui.get(&path, "db://app:(redacted)@db").await;
+
+    // The Application, the records, the Secrets and the object. The client does not retry this status.
+    for passed in 0..4 {
+        stage.api.inject(Fault { passed, ..Fault::refuse(Scope::All, 400, 1) });
+        let (status, document) = send(ui.request(Method::GET, &path).bearer_auth(&ui.token)).await;
+        assert!(status != 200 && !document.to_string().contains("made-up"), "request {passed}: {document}");
     }
 }
