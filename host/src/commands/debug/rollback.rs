@@ -33,7 +33,10 @@ pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     if args.dry_run {
         let options = Options { revision: Some(revision), plan_rollback: Some(true), ..Options::default() };
         let plans: Vec<RollbackPlan> = session.items(&Query { scope, view: View::History, options }).await?;
-        let plan = plans.into_iter().next().unwrap_or_default();
+        let plan = plans.into_iter().find(|it| it.revision == revision).ok_or_else(|| {
+            Report::new(Code::InternalError.as_str(), "the operator's response has no plan")
+                .hint("use a barbless of the operator's version")
+        })?;
         print(&plan, args.output, true, text::rollback_plan)?;
         let refusal = plan.problem.map(|it| Report { hint: it.hint, ..Report::new(&it.reason, it.message).at(&name) });
         return refusal.map_or(Ok(Exit::Ok), Err);
