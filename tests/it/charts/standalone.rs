@@ -125,6 +125,19 @@ async fn the_policy_holds_and_yes_alone_deletes_no_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_is_found_by_a_name_that_is_too_long_for_an_application() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    let config = ("templates/config.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: c}}");
+    chart(&stage.path(""), "web", &[config]);
+    let name = "the-storefront-of-the-northern-region";
+    run(&stage, &format!("install {name} web --yes {flags}"), 0).await;
+    assert!(run(&stage, &format!("tree {name}"), 0).await.contains("ConfigMap/c"));
+    run(&stage, &format!("tree {name}-2"), 5).await;
+    assert!(run(&stage, "tree Not_A_Name", 2).await.contains("BadName"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn hooks_run_in_the_sandbox_and_none_is_skipped_unasked() {
     let (stage, flags) = stage().await;
     let _server = stage.serve(stage.api.router()).await;

@@ -22,6 +22,7 @@ use serde_json::Value;
 use super::dev_client::DevClient;
 use super::{client, releases, text};
 use crate::cli::Connection;
+use crate::commands::install::release;
 
 pub(crate) struct Session {
     pub(super) args: Connection,
@@ -69,7 +70,9 @@ impl Session {
             return Err(Report::new(Code::BadName.as_str(), format!("'{text}' is not in the namespace '{flag}'"))
                 .hint("omit --namespace"));
         }
-        ApplicationId::new(namespace, name).map(Scope::One).map_err(|bad| bad_name(&bad))
+        // A release can have a name that is too long for its Application.
+        let of_release = |bad| release::identity(namespace, name).map_err(|_| bad_name(&bad));
+        ApplicationId::new(namespace, name).or_else(of_release).map(Scope::One)
     }
 
     pub(super) fn scope(&self, application: Option<&str>, namespace: Option<&str>, all: bool) -> Result<Scope, Report> {
