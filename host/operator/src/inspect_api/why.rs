@@ -8,6 +8,7 @@ use barbless_domain::reason::Code;
 use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
 use barbless_engine::format::text_of;
 use barbless_health::Verdict;
+use jiff::Timestamp;
 
 use super::status::{Operator, Reader, deletion_message};
 use super::tree::{Node, Tree};
@@ -129,8 +130,18 @@ fn failed_run(status: &Status) -> Option<&RecentRun> {
         return None;
     }
     let mut seen = std::collections::BTreeSet::new();
-    let mut last_runs = status.recent_runs.iter().flatten().rev().filter(|run| seen.insert(run.hook.as_str()));
+    let mut last_runs = own_runs(status).rev().filter(|run| seen.insert(run.hook.as_str()));
     last_runs.find(|run| is_failure(run) && !status.skipped_hooks.contains(&run.hook))
+}
+
+/// Runs are kept by name, so the oldest can be those of a deleted application.
+fn own_runs(status: &Status) -> impl DoubleEndedIterator<Item = &RecentRun> {
+    let created = status.summary.created.parse::<Timestamp>().unwrap_or(Timestamp::MIN);
+    status
+        .recent_runs
+        .iter()
+        .flatten()
+        .filter(move |run| !run.start_time.parse().is_ok_and(|it: Timestamp| it < created))
 }
 
 fn is_failure(run: &RecentRun) -> bool {
@@ -208,7 +219,7 @@ impl Findings {
         let message = status.summary.message.as_deref().unwrap_or_default();
         let said = message.rsplit_once(&format!("{subject}: ")).map_or("", |(_, said)| said);
         let mut chain = vec![link(subject, said)];
-        let last = status.recent_runs.iter().flatten().rfind(|run| run.hook == *hook);
+        let last = own_runs(status).rfind(|run| run.hook == *hook);
         if blocked.binding.is_some() {
             self.suggest(format!("barbless snapshots {application} --hook {name}"), "the state of its watches");
         } else if let Some(RecentRun { id, result, binding, start_time, .. }) = last.filter(|run| is_failure(run)) {

@@ -142,3 +142,16 @@ fn a_pending_claim_is_a_cause_unless_the_operator_finds_it_healthy() {
         assert_eq!(worst_path(&roots).len(), length, "{reported}");
     }
 }
+
+#[test]
+fn a_run_of_a_deleted_application_of_the_same_name_is_not_the_cause() {
+    let next = |start: &str| {
+        let run = json!({"id": 7, "hook": "a", "binding": "beforeHelm", "result": "HookError", "startTime": start});
+        let mut status = application("Failed", "HookFailed", "");
+        status.summary.created = "2026-01-01T10:00:00Z".to_owned();
+        (status.blocked_by, status.recent_runs) = (convert(&json!({"hook": "a"})), convert(&json!([run])));
+        of(&status, &[]).next.swap_remove(0).command
+    };
+    assert_eq!(next("2026-01-01T10:00:00.5Z"), "barbless runs shop/web --run 7");
+    assert_eq!(next("2026-01-01T09:59:59Z"), "barbless logs shop/web --hook a");
+}
