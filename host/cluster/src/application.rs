@@ -440,8 +440,10 @@ impl Cluster {
     ) -> Result<Option<BTreeMap<&'static str, Option<String>>>, Error> {
         let mut written = BTreeMap::new();
         let changed = self.change(id, |live| {
-            let annotations = serde_json::from_value(live["metadata"]["annotations"].clone()).unwrap_or_default();
+            let annotations: BTreeMap<String, String> =
+                serde_json::from_value(live["metadata"]["annotations"].clone()).unwrap_or_default();
             written = change(Requests::of(&annotations));
+            written.retain(|name, value| value.is_some() || annotations.contains_key(*name));
             Some(json!({"annotations": written}))
         });
         Ok(changed.await?.map(|_| written))

@@ -141,6 +141,7 @@ async fn the_commands_that_why_suggests_for_a_failing_hook_work() {
     desk.shows("skip web left --delete-hooks", &["skip-hooks=before,left", "skip-delete-hooks=true"]).await;
     desk.shows("skip web left --undo", &["skip-hooks=before\n"]).await;
     desk.shows("skip web --undo", &[]).await;
+    desk.shows("skip web --undo", &["nothing to undo"]).await;
     let desired = stage.cluster.application(&stage.id("web")).await.unwrap().unwrap().desired;
     assert!(desired.skip_hooks.is_empty() && !desired.skip_delete_hooks);
 

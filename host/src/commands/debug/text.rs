@@ -344,6 +344,9 @@ pub(super) fn manifests(list: &List<RenderedObject>) -> Result<String, Report> {
 
 pub(super) fn annotated(it: &AnnotationChange, _: Style) -> String {
     let subject = spelled(it.namespace.as_deref(), &it.name);
+    if it.annotations.is_empty() {
+        return format!("{subject}: nothing to undo\n");
+    }
     let lines = it.annotations.iter().map(|(name, value)| match value {
         Some(value) => format!("{subject}: set {name}={}\n", cell(value)),
         None => format!("{subject}: removed {name}\n"),
