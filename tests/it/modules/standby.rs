@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use barbless_cluster::TrustStore;
 use barbless_domain::webhook::registration::{Endpoint, Origin};
+use barbless_operator::server::SERVER_NAME;
 
 use super::*;
 
@@ -73,6 +74,27 @@ async fn a_standby_compiles_ahead_if_the_leader_is_out_of_reach() {
     let standby = replica(&site, "second", COMPILER, &[HTTPS]).await;
     compiled(&site, "second").await;
     assert!(!standby.shared.is_leader());
+    takes_over(&site, leader, standby).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_asks_no_server_that_has_another_certificate() {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let other = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()]).unwrap();
+    let tls = rustls::ServerConfig::builder()
+        .with_no_client_auth()
+        .with_single_cert(vec![other.cert.der().clone()], other.signing_key.serialize_der().try_into().unwrap());
+    let acceptor = tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(tls.unwrap()));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("--advertise-address={}", listener.local_addr().unwrap());
+    let handshake = tokio::spawn(async move { acceptor.accept(listener.accept().await.unwrap().0).await.map(drop) });
+
+    let (site, leader) = site_with_leader(&[HTTPS, &address]).await;
+    let standby = replica(&site, "second", COMPILER, &[HTTPS]).await;
+    compiled(&site, "second").await;
+    assert!(handshake.is_finished(), "the standby did not connect");
+    let error = handshake.await.unwrap().unwrap_err().to_string();
+    assert!(error.contains("received fatal alert"), "{error}");
     takes_over(&site, leader, standby).await;
 }
 
