@@ -54,12 +54,7 @@ impl Container<'_> {
     /// It has ended with an error and was not started again yet, or never will be.
     fn failed(&self) -> Reading<Option<String>> {
         let Some(exit) = self.exit("state")?.filter(|exit| exit.is_failure) else { return Ok(None) };
-        let mut text = format!("{} failed: {}", self.named()?, exit.text);
-        let message = self.status.text("state.terminated.message")?.trim();
-        if !message.is_empty() {
-            text.push_str(&format!(": {message}"));
-        }
-        Ok(Some(text))
+        Ok(Some(format!("{} failed: {}", self.named()?, exit.text)))
     }
 
     /// It runs, is not ready, and has failed before.
@@ -83,7 +78,9 @@ impl Container<'_> {
         let reason = self.status.text(&format!("{state}.terminated.reason"))?;
         let is_failure = code != 0 || !matches!(reason, "" | "Completed");
         let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
-        Ok(Some(Exit { text: format!("exit code {code}{reason}"), is_failure }))
+        let message = self.status.text(&format!("{state}.terminated.message"))?.trim();
+        let message = if message.is_empty() { String::new() } else { format!(": {message}") };
+        Ok(Some(Exit { text: format!("exit code {code}{reason}{message}"), is_failure }))
     }
 
     fn named(&self) -> Reading<String> {
@@ -91,7 +88,7 @@ impl Container<'_> {
     }
 }
 
-/// How a container ended: `exit code 137 (OOMKilled)`.
+/// How a container ended: `exit code 137 (OOMKilled)`, and its termination message.
 struct Exit {
     text: String,
     is_failure: bool,

@@ -28,9 +28,9 @@ fn a_crash_loop_is_named_with_its_last_exit_code() {
     check(
         json!({"containerStatuses": [{
             "name": "web", "state": {"waiting": {"reason": "CrashLoopBackOff"}},
-            "lastState": {"terminated": {"exitCode": 0, "reason": "Completed"}},
+            "lastState": {"terminated": {"exitCode": 0, "reason": "Completed", "message": "no work\n"}},
         }]}),
-        Some("container \"web\" is waiting: CrashLoopBackOff, last exit code 0 (Completed)"),
+        Some("container \"web\" is waiting: CrashLoopBackOff, last exit code 0 (Completed): no work"),
     );
 }
 
