@@ -112,6 +112,9 @@ async fn the_policy_holds_and_yes_alone_deletes_no_data() {
     let why = run(&stage, "why web", 0).await;
     assert!(why.contains("revision 1, without an operator") && !why.contains("barbless "), "{why}");
     run(&stage, "why nosuch", 5).await;
+    for line in ["rollback web", "runs web"] {
+        assert!(run(&stage, line, 1).await.contains("installed without one"));
+    }
 
     let refused = run(&stage, "upgrade web web --set dsik=true --yes", 1).await;
     assert!(refused.contains("--allow-data-loss") && refused.contains("PersistentVolumeClaim"), "{refused}");

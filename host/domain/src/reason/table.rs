@@ -70,8 +70,8 @@ reasons! {
             .fix("Use another address; port 0 picks a free port."),
         ManifestUnwritable(Failed, "`barbless permissions --write` cannot update the manifest.")
             .fix("Paste the printed block into the manifest."),
-        NeedsOperator(Failed, "The package has hooks on schedules or events, and no operator would run them.")
-            .fix("Install the operator, or pass `--skip-background-hooks`."),
+        NeedsOperator(Failed, "The release has no operator, which the command or the package's hooks on schedules or events need.")
+            .fix("Install the operator. `--skip-background-hooks` installs a package without those hooks."),
         NoPackage(NotFound, "The path does not exist, or is neither a package nor a chart.")
             .fix("Give the folder that holds `package.yaml` or `Chart.yaml`.").except("2 if the folder is a platform"),
         NoRandomness(Failed, "The operating system's random number generator failed."),

@@ -70,7 +70,13 @@ pub(crate) async fn request_reviewed(
 }
 
 async fn identity(session: &Session, scope: &Scope) -> Result<ApplicationId, Report> {
-    status::identity(scope, &session.within(status::application(&session.cluster, scope)).await?)
+    let application = async {
+        match status::application(&session.cluster, scope).await {
+            Err(report) => Err(Box::pin(session.or_standalone(scope, report)).await),
+            found => found,
+        }
+    };
+    status::identity(scope, &session.within(application).await?)
 }
 
 async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {

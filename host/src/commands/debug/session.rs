@@ -8,7 +8,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
-use barbless_engine::report::Report;
+use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::Recording;
 use barbless_engine::setup;
 use barbless_operator::inspect_api::query::{Options, Query, Scope, View, bad_name};
@@ -103,6 +103,17 @@ impl Session {
         }
     }
 
+    /// Replaces the error of a request that needs an operator, if the scope is a release that has none.
+    pub(super) async fn or_standalone(&self, scope: &Scope, report: Report) -> Report {
+        if !matches!(scope, Scope::One(_))
+            || !self.application(scope).await.is_ok_and(|it| it[status::STANDALONE_RELEASE].is_string())
+        {
+            return report;
+        }
+        Report::new(Code::NeedsOperator.as_str(), "this needs an operator, and the release was installed without one")
+            .hint("to go back to a revision, run barbless upgrade with its version, attachments and values; `helm get values NAME --revision N` prints the values")
+    }
+
     /// What the API server alone can answer.
     async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
         let flags = self.flags();
@@ -125,7 +136,12 @@ impl Session {
                     Box::pin(leader::document(&**replica, query)).await.map(Redacted::into_json)
                 }
                 (None, None, Some(dev)) => Box::pin(dev.ask(query)).await,
-                (None, None, None) => Box::pin(client::ask(self, query)).await,
+                (None, None, None) => match Box::pin(client::ask(self, query)).await {
+                    Err(report) if report.exit == Exit::NotFound => {
+                        Err(Box::pin(self.or_standalone(&query.scope, report)).await)
+                    }
+                    answer => answer,
+                },
             }
         })
         .await
