@@ -154,7 +154,8 @@ impl fmt::Display for Report {
         if let Some(place) = &self.place {
             write!(f, "{}: ", printable(place, false))?;
         }
-        f.write_str(&printable(&self.message, true))?;
+        // The message of a hook's error repeats its code, for the places that show only the message.
+        f.write_str(&printable(&self.message.replacen(&format!("': {}: ", self.code), "': ", 1), true))?;
         if let Some(hint) = &self.hint {
             write!(f, "\n  help: {}", printable(hint, true))?;
         }
@@ -212,6 +213,12 @@ mod tests {
             report.to_string(),
             "error[BadManifest]: package.yaml:3:1: unknown key 'nmae'\n  help: did you mean 'name'?"
         );
+    }
+
+    #[test]
+    fn the_code_of_a_hook_is_printed_once() {
+        let report = Report::new("Busy", "hook 'a': Busy: try later");
+        assert_eq!(report.to_string(), "error[Busy]: hook 'a': try later");
     }
 
     #[test]
