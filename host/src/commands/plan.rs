@@ -4,6 +4,7 @@
 //! that cannot write; what comes of it is compared with the cluster and printed. A plan is a document ([`Document`]) in
 //! which nothing is secret.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
@@ -232,7 +233,7 @@ pub(crate) async fn predict(
         }
         None => Vec::new(),
     };
-    let mut warnings = local.notes;
+    let (mut warnings, mut after_render) = (local.notes, BTreeSet::new());
     loop {
         match told.try_recv() {
             Ok((_, Notice::Progress { text })) => warnings.push(text),
@@ -243,6 +244,7 @@ pub(crate) async fn predict(
                 let lines = Vec::from_iter(lines.map(|it| secrets.mask_text(&format!("hook '{}': {it}", record.hook))));
                 warnings.retain(|it| !lines.contains(it));
                 warnings.extend(lines);
+                after_render.insert(record.hook.clone());
             }
             Ok(_) | Err(broadcast::error::TryRecvError::Lagged(_)) => {}
             Err(_) => break,
@@ -250,7 +252,9 @@ pub(crate) async fn predict(
     }
     warnings.extend(rehearsal.waiting());
     let writer = Writer::new(wish, &rehearsal, &foreseen, &redactor.secrets());
-    Ok((writer.document(wish, &rehearsal, &foreseen, &warnings), rehearsal))
+    let mut document = writer.document(wish, &rehearsal, &foreseen, &warnings);
+    document.summary.hooks += after_render.len();
+    Ok((document, rehearsal))
 }
 
 /// Writes the document: everything goes through the masks first.
