@@ -58,7 +58,7 @@ fn checked(fields: &Map<String, Value>) -> Result<AttachmentSpec, Report> {
 
 /// An empty file is an error: it would remove the attachments of a release.
 fn read_file(path: &Path) -> Result<Map<String, Value>, Report> {
-    if path.extension().is_some_and(|it| SCRIPT_EXTENSIONS.iter().any(|known| it == *known)) {
+    if is_script(path) {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         let name = stem.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
         let hook = json!({"name": name.trim_matches('-'), "script": files::read_text(path)?});
@@ -75,6 +75,29 @@ fn read_file(path: &Path) -> Result<Map<String, Value>, Report> {
         Some((key, _)) if FIELDS.contains(&key.as_str()) => Err(invalid(format!("`{key}` is not a list"))),
         Some((key, _)) => Err(invalid(format!("unknown key `{key}`"))),
         None if fields.is_empty() => Err(invalid("it is empty".to_owned())),
-        None => Ok(fields),
+        None => with_script_files(fields, path),
     }
+}
+
+fn is_script(path: &Path) -> bool {
+    path.extension().is_some_and(|it| SCRIPT_EXTENSIONS.iter().any(|known| it == *known))
+}
+
+/// Replaces the `scriptFile` of each hook, which an Application does not have, with `script`.
+fn with_script_files(mut fields: Map<String, Value>, path: &Path) -> Result<Map<String, Value>, Report> {
+    let hooks = fields.get_mut("hooks").and_then(Value::as_array_mut).into_iter().flatten();
+    for (index, hook) in hooks.enumerate() {
+        let Some(file) = hook.as_object_mut().and_then(|it| it.remove("scriptFile")) else { continue };
+        let invalid = |why: &str| {
+            let report = Report::new(Code::BadAttachment.as_str(), format!("hooks[{index}].scriptFile {why}"));
+            report.at(path.display().to_string()).exit(Exit::Usage)
+        };
+        let file = file.as_str().map(Path::new).filter(|it| is_script(it));
+        let file = file.ok_or_else(|| invalid("is not the path of a .js, .mjs, .ts or .mts file"))?;
+        if hook.get("script").or(hook.get("scriptFrom")).is_some() {
+            return Err(invalid("cannot be combined with `script` or `scriptFrom`"));
+        }
+        hook["script"] = files::read_text(&path.with_file_name("").join(file))?.into();
+    }
+    Ok(fields)
 }

@@ -177,7 +177,9 @@ pub fn deny_missing_of(
 pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
     deny_missing(application, missing).map_err(|failure| {
         let lines = permission_list(&consolidate(missing.iter().map(MissingPermission::permission)), "  ");
-        failure.hint(format!("add to `permissions` of the attachment:\n{}", lines.trim_end()))
+        let for_file =
+            "to give a script file permissions, attach a YAML file with `hooks: [{name, scriptFile, permissions}]`";
+        failure.hint(format!("add to `permissions` of the attachment:\n{}\n{for_file}", lines.trim_end()))
     })
 }
 
