@@ -1,10 +1,12 @@
 //! What happens, on standard error: a tree with a moving last line on a terminal, one line an event elsewhere.
 
 use std::io::{IsTerminal as _, Write as _};
+use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_domain::run::RunRecord;
 use barbless_engine::progress::Notice;
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::printable;
 use barbless_engine::run_store::shown;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -16,6 +18,8 @@ pub struct Ui {
     last_summary: String,
     /// Whose lines are being printed, where there are several.
     subject: String,
+    /// Secrets that the reconciler may not have found yet.
+    known: Arc<Secrets>,
 }
 
 impl Ui {
@@ -31,7 +35,12 @@ impl Ui {
             spinner.enable_steady_tick(Duration::from_millis(100));
             spinner
         });
-        Self { spinner, last_summary: String::new(), subject: String::new() }
+        Self { spinner, last_summary: String::new(), subject: String::new(), known: Arc::default() }
+    }
+
+    /// Also redacts these secrets, except in a [`Notice::Failed`].
+    pub(crate) fn redacting(self, known: Arc<Secrets>) -> Self {
+        Self { known, ..self }
     }
 
     /// A heading.
@@ -70,7 +79,7 @@ impl Ui {
             }
             Notice::Ended { what, ms, outcome } => {
                 let outcome = if outcome == "done" { String::new() } else { format!(": {outcome}") };
-                self.line(&format!("├─ {what}{outcome} ({ms} ms)"));
+                self.line(&format!("├─ {what}{} ({ms} ms)", self.known.mask_text(&outcome)));
             }
             Notice::Failed { what, failure } => {
                 let mut lines = failure.message.lines();
@@ -82,13 +91,13 @@ impl Ui {
                 }
             }
             Notice::Ran(record) => self.run(record),
-            Notice::Progress { text } => self.line(&format!("│  · {text}")),
+            Notice::Progress { text } => self.line(&format!("│  · {}", self.known.mask_text(text))),
             Notice::Status(status) => {
                 let summary = &status.summary;
                 let text = if summary.message.is_empty() {
                     summary.state.clone()
                 } else {
-                    printable(&format!("{}: {}", summary.state, summary.message), false)
+                    printable(&format!("{}: {}", summary.state, self.known.mask_text(&summary.message)), false)
                 };
                 if text != self.last_summary {
                     if let Some(spinner) = &self.spinner {
@@ -101,7 +110,7 @@ impl Ui {
     }
 
     fn run(&self, record: &RunRecord) {
-        let secrets = shown::secrets_of(record, false);
+        let secrets = shown::secrets_of(record, false).union(&self.known);
         let mark = if record.end.is_failure() { "✗ " } else { "" };
         let mut text = format!("├─ {mark}{} hook {}", record.trigger.as_str(), record.hook);
         if record.attempt > 1 {

@@ -72,6 +72,8 @@ struct Known {
     names: RecentSet,
     /// JSON pointers of secret settings.
     paths: RecentSet,
+    /// JSON pointers of settings that a revision has put into a Secret. Unlike `paths`, they are not stored.
+    rendered_paths: RecentSet,
     cached: Option<Arc<Secrets>>,
     rendered: Arc<revisions::RenderedLines>,
 }
@@ -161,6 +163,30 @@ impl Redactor {
         secrets::named_texts(settings, &mut |text| self.add_password(text));
         self.add_paths(package.iter().flat_map(|package| marked_paths(package, settings)));
         self.paths().iter().filter_map(|path| settings.pointer(path)).for_each(|value| self.add_value(value));
+        let rendered = Vec::from_iter(self.known().rendered_paths.iter().cloned());
+        for text in rendered.iter().filter_map(|path| settings.pointer(path)?.as_str()) {
+            secrets::forms(text, &mut |form| self.add(|known| &mut known.contents, [form]));
+        }
+    }
+
+    /// Registers the objects of a revision, and notes which of its settings are in a Secret. Their next values are then
+    /// secret before they are rendered.
+    pub(crate) fn add_revision<'a>(&self, settings: &Value, objects: impl IntoIterator<Item = &'a Value>) {
+        self.add_objects(objects);
+        let (mut known, mut left) = (self.known(), vec![(String::new(), settings)]);
+        // Lists are not entered, since their items move.
+        while let Some((path, value)) = left.pop() {
+            match value {
+                Value::Object(map) => {
+                    let escaped = |key: &str| key.replace('~', "~0").replace('/', "~1");
+                    left.extend(map.iter().map(|(key, value)| (format!("{path}/{}", escaped(key)), value)));
+                }
+                Value::String(text) if known.contents.added_at.contains_key(text) => {
+                    known.rendered_paths.add(&path);
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Marks the settings at these JSON pointers as secret.
@@ -174,7 +200,7 @@ impl Redactor {
 
     /// Everything that is registered, for masking documents.
     pub fn secrets(&self) -> Arc<Secrets> {
-        let Known { values, contents, names, paths, cached, rendered: _ } = &mut *self.known();
+        let Known { values, contents, names, paths, cached, .. } = &mut *self.known();
         Arc::clone(cached.get_or_insert_with(|| {
             let names = Vec::from_iter(names.iter().map(String::as_str)).join("\0");
             let texts = values.iter().chain(contents.iter()).filter(|text| !names.contains(text.as_str()));
@@ -196,7 +222,7 @@ impl Redactor {
     pub fn add_record(&self, record: &barbless_cluster::Record, package: Option<&Package>) {
         self.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
         self.add_settings(&record.settings, package);
-        self.add_objects(record.objects.iter().map(|it| &it.object));
+        self.add_revision(&record.settings, record.objects.iter().map(|it| &it.object));
     }
 
     /// Redacts all free text on its way to the status, Events and queue views.

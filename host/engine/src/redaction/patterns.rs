@@ -57,6 +57,16 @@ pub(crate) fn registry_logins(text: &str) -> impl Iterator<Item = &str> {
     values.filter(|it| !it.is_empty())
 }
 
+/// Each `USER:PASSWORD` in the URLs of a text, unless the password is a reference such as `$(PASSWORD)`.
+pub(crate) fn url_logins(text: &str) -> impl Iterator<Item = &str> {
+    text.split("://").skip(1).filter_map(|rest| {
+        let authority = rest.split(|c: char| c.is_whitespace() || matches!(c, '/' | '?' | '#')).next()?;
+        let login = authority.rsplit_once('@')?.0;
+        let password = login.split_once(':')?.1;
+        (!password.is_empty() && !password.starts_with(['$', '{'])).then_some(login)
+    })
+}
+
 fn is_base64(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '+' | '/')
 }

@@ -28,7 +28,7 @@ const CUT: &str = "… [cut]";
 /// Secrets that are looked for elsewhere.
 const LEARNT_MAX: usize = 5_000;
 /// Fields of documents that are no objects whose names say that they are secret.
-const SECRET_NAMES: [&str; 10] = [
+const SECRET_NAMES: [&str; 11] = [
     "password",
     "passwd",
     "passphrase",
@@ -38,6 +38,7 @@ const SECRET_NAMES: [&str; 10] = [
     "apikey",
     "privatekey",
     "accesskey",
+    "encryptionkey",
     "credentials",
 ];
 
@@ -459,6 +460,7 @@ pub(crate) fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
         }),
         Value::Array(items) => items.iter().for_each(|item| named_texts(item, act)),
         Value::String(text) if patterns::find_private_key(text).is_some() => act(text),
+        Value::String(text) => patterns::url_logins(text).for_each(act),
         _ => {}
     }
 }

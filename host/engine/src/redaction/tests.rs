@@ -102,3 +102,22 @@ fn registry_credentials_are_found_by_their_form_and_in_parts() {
     redactor.add_texts([STANDARD.encode(&config)]);
     assert_eq!(redacted(&redactor, &format!("{login} robot:made-up-password")), "(redacted) robot:(redacted)");
 }
+
+#[test]
+fn the_login_of_a_url_in_the_settings_is_masked() {
+    let redactor = Redactor::default();
+    let public = "https://host:8443/a@b db://$(USER):$(PASSWORD)@db ssh://deployment@host";
+    redactor.add_settings(&json!({"url": "postgres://app:made-up@db/shop", "others": [public]}), None);
+    assert_eq!(redacted(&redactor, "bad postgres://app:made-up@db/shop"), "bad postgres://(redacted)@db/shop");
+    assert_eq!(redacted(&redactor, public), public);
+}
+
+#[test]
+fn the_next_value_of_a_setting_that_is_in_a_secret_is_masked_before_its_render() {
+    let redactor = Redactor::default();
+    let secret = json!({"kind": "Secret", "data": {"a": STANDARD.encode("first-licence")}});
+    redactor.add_revision(&json!({"a/b": {"licence": "first-licence"}, "greeting": "good morning"}), [&secret]);
+    redactor.add_settings(&json!({"a/b": {"licence": "second-licence"}, "greeting": "good evening"}), None);
+    assert_eq!(redacted(&redactor, "second-licence, good evening"), "(redacted), good evening");
+    assert!(redactor.paths().is_empty());
+}

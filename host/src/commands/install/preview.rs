@@ -17,6 +17,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::conflict;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::reconciler::{self, ApprovalSource, AutoGrant, DeletionApproval, Grants, Instance, Purpose};
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup;
 use barbless_sandbox::Sandbox;
@@ -35,6 +36,8 @@ pub(super) struct Preview {
     pub(super) hooks: Vec<HookDeclaration>,
     pub(super) attachments: Vec<Resolved>,
     pub(super) data_loss: Option<PendingDeletion>,
+    /// What its render has shown to be secret.
+    pub(super) secrets: Arc<Secrets>,
 }
 
 impl Preview {
@@ -111,7 +114,7 @@ pub(super) async fn of(
         cluster: setup.cluster,
         grants: setup.grants,
     };
-    let sandbox = sandbox(&planned.grants)?;
+    let (sandbox, redactor) = (sandbox(&planned.grants)?, Arc::clone(&instance.redactor));
     let (mut plan, run) =
         Box::pin(plan::predict(&cluster, sandbox, &planned, (instance, input), setup.platform)).await?;
     plan.problems.retain(|it| it.reason != APPROVAL_REQUIRED || run.pending_deletion.is_none());
@@ -125,5 +128,12 @@ pub(super) async fn of(
         return Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) });
     }
     let permissions = if request.is_bare { run.granted } else { manifest.permissions.clone() };
-    Ok(Preview { plan, permissions, hooks: run.hooks, attachments: run.attachments, data_loss: run.pending_deletion })
+    Ok(Preview {
+        plan,
+        permissions,
+        hooks: run.hooks,
+        attachments: run.attachments,
+        data_loss: run.pending_deletion,
+        secrets: redactor.secrets(),
+    })
 }

@@ -17,6 +17,7 @@ use barbless_engine::bundle::Folder;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, Grants, Instance, Purpose, Services};
+use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -102,23 +103,26 @@ pub(super) async fn apply(
     instance.repositories = Some(args.attachments.repositories(&session.cluster));
     let seen = draft.seen()?;
     let input = ApplicationInput { options: seen.options(), desired: seen.desired };
-    Box::pin(reconcile(session, instance, draft.object, input, request.timeout())).await?;
+    Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), preview.secrets)).await?;
     terminal::succeeded(session, request, release).await
 }
 
 /// Shows progress until the input is reconciled. After a failure, it prints what `why` would.
+///
+/// `known` are the secrets of the dry run. They only redact the output, so that hooks get the same input as in the plan.
 pub(super) async fn reconcile(
     session: &Session,
     mut instance: Instance,
     mut application: Value,
     input: ApplicationInput,
     timeout: Duration,
+    known: Arc<Secrets>,
 ) -> Result<(), Report> {
     instance.is_standalone = true;
     let (id, cluster) = (instance.id.clone(), session.cluster.with_local_application(&parse(&application)?));
     let (_platform, facts) = watch::channel(platform(session).await?.platform);
     let services = Services::temporary(cluster, preview::sandbox(&instance.grants)?, "barbless", facts);
-    let (mut notices, mut ui) = (services.notices.subscribe(), Ui::new(false));
+    let (mut notices, mut ui) = (services.notices.subscribe(), Ui::new(false).redacting(Arc::clone(&known)));
     let handle = reconciler::start(Arc::clone(&services), instance);
     handle.send(Event::Input(Box::new(input))).await;
     let mut ended = std::pin::pin!(handle.wait_for(|app| outcome(app).is_some()));
@@ -155,8 +159,12 @@ pub(super) async fn reconcile(
         status.conditions.clear();
         application["status"] = json!(status);
         if let Ok(why) = Box::pin(session.why(&id, &application, true)).await {
-            output::tell(&format!("\n{why}"));
+            output::tell(&format!("\n{}", known.mask_text(&why)));
         }
     }
-    result
+    result.map_err(|it| Report {
+        message: known.mask_text(&it.message),
+        hint: it.hint.as_deref().map(|hint| known.mask_text(hint)),
+        ..it
+    })
 }

@@ -163,7 +163,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     let input = ApplicationInput { desired, options: release::parse(&application)?.options() };
     let mut instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
     instance.repositories = Some(crate::cli::AttachFlags::default().repositories(&session.cluster));
-    Box::pin(standalone::reconcile(session, instance, application, input, args.timeout)).await?;
+    Box::pin(standalone::reconcile(session, instance, application, input, args.timeout, Arc::default())).await?;
     output::print(&format!("\n{release} is uninstalled\n"))
 }
 

@@ -34,7 +34,59 @@ async fn render_plan_and_dev_show_what_attachments_do() {
     let plan = run(&stage, &format!("plan web {attach}"), 3).await;
     assert!(plan.contains("word: attached") && plan.contains("patches[0] changes data.team"), "{plan}");
     assert!(run(&stage, &format!("dev web --once {attach}"), 0).await.contains("word:word"));
+    let script = r#"import { hook } from "barbless"; hook("look", { afterRender: 1 }, () => {});"#;
+    std::fs::write(stage.path("look.js"), script).unwrap();
+    assert!(run(&stage, &format!("plan web {attach} --attach look.js"), 3).await.contains("; 2 hooks"));
     assert!(run(&stage, "render web --attach typo.yaml", 2).await.contains("unknown key `patchs`"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_does_not_print_a_value_that_the_chart_puts_into_a_secret() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: licence}, stringData: {a: {{ .Values.licence }} }}";
+    std::fs::write(stage.path("web/templates/secret.yaml"), secret).unwrap();
+    for (file, act) in [("log.js", "console.log"), ("throw.js", "throw new Error")] {
+        let body =
+            format!("hook('a', {{ beforeHelm: 1 }}, (ctx) => {{ {act}('it is ' + ctx.values.get('/licence')); }});");
+        std::fs::write(stage.path(file), script(&body)).unwrap();
+    }
+    for (line, code) in [
+        ("install web web --attach log.js --set licence=made-up-first", 0),
+        ("upgrade web web --set licence=made-up-second", 0),
+        ("upgrade web web --attach throw.js --set licence=made-up-third", 1),
+    ] {
+        let shown = run(&stage, &format!("{line} --no-operator --yes"), code).await;
+        assert!(shown.contains("it is (redacted)") && !shown.contains("made-up"), "{line}: {shown}");
+    }
+    assert_eq!(stage.object("v1", "Secret", "licence").await["data"]["a"], "bWFkZS11cC1zZWNvbmQ=");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_file_gets_permissions_from_a_yaml_file() {
+    let stage = Stage::new().await;
+    let _server = stage.serve(stage.api.router()).await;
+    write_files(&stage);
+    let role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: reader}}";
+    let script = r#"import { hook } from "barbless";
+        hook("label", { afterRender: 1 }, (ctx) => {
+          for (const it of ctx.rendered()) ctx.patches.createOrUpdate({ ...it, metadata: { ...it.metadata, labels: { a: "b" } } });
+        });"#;
+    let permissions = json!([{"apiGroups": ["rbac.authorization.k8s.io"], "kinds": ["Role"], "verbs": ["apply"]}]);
+    std::fs::write(stage.path("web/templates/role.yaml"), role).unwrap();
+    std::fs::create_dir(stage.path("own")).unwrap();
+    std::fs::write(stage.path("own/label.js"), script).unwrap();
+    assert!(run(&stage, "render web --attach own/label.js", 6).await.contains("scriptFile"));
+    for (hook, code, text) in [
+        (json!({"name": "a", "scriptFile": "label.js", "permissions": permissions}), 0, "a: b"),
+        (json!({"name": "a", "scriptFile": "../kubeconfig"}), 2, "hooks[0].scriptFile is not the path"),
+        (json!({"name": "a", "scriptFile": "label.js", "script": ""}), 2, "cannot be combined"),
+    ] {
+        std::fs::write(stage.path("own/label.yaml"), json!({"hooks": [hook]}).to_string()).unwrap();
+        let shown = run(&stage, "render web --attach own/label.yaml", code).await;
+        assert!(shown.contains(text), "{shown}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -86,7 +86,7 @@ pub(crate) async fn deploy(
     }
     let identity = identity.as_ref();
     redactor.add_settings(revision.settings, None);
-    redactor.add_objects(plan.objects().map(|it| &it.object));
+    redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
     let settings = release.packages.data().public_settings(intent, revision.settings, identity);
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);
