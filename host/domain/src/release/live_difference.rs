@@ -48,7 +48,7 @@ fn reduce(live: &Value, released: &Value, is_quantity: bool) -> Value {
         (_, Value::Null) => Value::Null,
         (Value::Object(live), Value::Object(released)) => {
             let fields = released.iter().filter_map(|(key, released)| {
-                let value = match live.get(key) {
+                let value = match live.get(key).filter(|it| !it.is_null()) {
                     Some(live) => reduce(live, released, is_quantity || QUANTITY_FIELDS.contains(&key.as_str())),
                     None => is_zero(released).then(|| released.clone())?,
                 };
@@ -110,6 +110,7 @@ mod tests {
         assert_eq!(difference(&released, &live), None);
         let released = json!({"kind": "Secret", "stringData": {"a": "x"}, "data": {"b": "eQ=="}});
         assert_eq!(difference(&released, &json!({"kind": "Secret", "data": {"a": "eA==", "b": "eQ=="}})), None);
+        assert_eq!(difference(&json!({"rules": []}), &json!({"rules": null})), None);
     }
 
     #[test]
