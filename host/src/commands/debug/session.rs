@@ -111,7 +111,8 @@ impl Session {
             return report;
         }
         Report::new(Code::NeedsOperator.as_str(), "this needs an operator, and the release was installed without one")
-            .hint("to go back to a revision, run barbless upgrade with its version, attachments and values; `helm get values NAME --revision N` prints the values")
+            .hint("install and upgrade print what hooks log; `helm get values NAME --revision N -o yaml` prints the values of a \
+                   revision, and barbless upgrade with them goes back to it")
     }
 
     /// What the API server alone can answer.
