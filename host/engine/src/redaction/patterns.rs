@@ -57,14 +57,19 @@ pub(crate) fn registry_logins(text: &str) -> impl Iterator<Item = &str> {
     values.filter(|it| !it.is_empty())
 }
 
-/// Each `USER:PASSWORD` in the URLs of a text, unless the password is a reference such as `$(PASSWORD)`.
+/// Each `USER:PASSWORD` in the URLs of a text, unless the password is a reference.
 pub(crate) fn url_logins(text: &str) -> impl Iterator<Item = &str> {
     text.split("://").skip(1).filter_map(|rest| {
         let authority = rest.split(|c: char| c.is_whitespace() || matches!(c, '/' | '?' | '#')).next()?;
         let login = authority.rsplit_once('@')?.0;
         let password = login.split_once(':')?.1;
-        (!password.is_empty() && !password.starts_with(['$', '{'])).then_some(login)
+        (!password.is_empty() && !is_reference(password)).then_some(login)
     })
+}
+
+/// Whether it stands for a secret that is filled in later, as `$(PASSWORD)` does.
+pub(crate) fn is_reference(text: &str) -> bool {
+    text.starts_with(['$', '{'])
 }
 
 fn is_base64(c: char) -> bool {

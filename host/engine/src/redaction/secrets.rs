@@ -276,7 +276,9 @@ pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
     let mut plain = |text: &str| {
         // Text of many lines is shown line by line in other documents.
         let lines = || text.lines().map(str::trim);
-        for part in lines().chain([text]).chain(lines().filter_map(assigned_secret)) {
+        let passwords = patterns::url_logins(text).filter_map(|it| Some(it.split_once(':')?.1));
+        let of_urls = passwords.chain(url_parameters(text));
+        for part in lines().chain([text]).chain(lines().filter_map(assigned_secret)).chain(of_urls) {
             if part.len() < LEARNT_BYTES_MIN {
                 continue;
             }
@@ -307,6 +309,13 @@ pub(crate) fn forms(text: &str, act: &mut dyn FnMut(&str)) {
 fn assigned_secret(line: &str) -> Option<&str> {
     let (key, value) = line.split_once(['=', ':'])?;
     is_secret_name(key).then(|| value.trim_matches([' ', '\t', '"', '\'', ',', ';']))
+}
+
+/// The values of parameters such as `password=…` in the URLs of a text, as JDBC has them.
+fn url_parameters(text: &str) -> impl Iterator<Item = &str> {
+    let urls = text.split("://").skip(1).filter_map(|rest| rest.split_whitespace().next());
+    let values = urls.flat_map(|url| url.split(['?', '&', ';']).skip(1)).filter_map(assigned_secret);
+    values.filter(|it| !patterns::is_reference(it))
 }
 
 /// Where in a document secrets are.
@@ -460,7 +469,7 @@ pub(crate) fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
         }),
         Value::Array(items) => items.iter().for_each(|item| named_texts(item, act)),
         Value::String(text) if patterns::find_private_key(text).is_some() => act(text),
-        Value::String(text) => patterns::url_logins(text).for_each(act),
+        Value::String(text) => patterns::url_logins(text).chain(url_parameters(text)).for_each(act),
         _ => {}
     }
 }

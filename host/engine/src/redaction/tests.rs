@@ -110,6 +110,9 @@ fn the_login_of_a_url_in_the_settings_is_masked() {
     redactor.add_settings(&json!({"url": "postgres://app:made-up@db/shop", "others": [public]}), None);
     assert_eq!(redacted(&redactor, "bad postgres://app:made-up@db/shop"), "bad postgres://(redacted)@db/shop");
     assert_eq!(redacted(&redactor, public), public);
+    redactor.add_settings(&json!({"url": "jdbc:postgresql://db/m?user=reporting&password=first-word&ssl=true"}), None);
+    redactor.add_objects([&json!({"kind": "Secret", "stringData": {"url": "amqp://app:second-word@mq"}})]);
+    assert_eq!(redacted(&redactor, "reporting first-word second-word"), "reporting (redacted) (redacted)");
 }
 
 #[test]

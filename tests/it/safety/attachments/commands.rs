@@ -61,6 +61,10 @@ async fn a_hook_does_not_print_a_value_that_the_chart_puts_into_a_secret() {
         assert!(shown.contains("it is (redacted)") && !shown.contains("made-up"), "{line}: {shown}");
     }
     assert_eq!(stage.object("v1", "Secret", "licence").await["data"]["a"], "bWFkZS11cC1zZWNvbmQ=");
+    run(&stage, "upgrade web web --set licence=none --no-operator --yes", 0).await;
+    let shown =
+        run(&stage, "upgrade web web --attach throw.js --set licence=made-up-first --no-operator --yes", 1).await;
+    assert!(shown.contains("it is (redacted)"), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,7 +71,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
     }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
-    for record in deployed.into_iter().chain(history.last()) {
+    for record in &history {
         packages.env.instance.redactor.add_record(record, Some(&loaded.package));
     }
     // Taking such a version into use would suspend the application, and so uninstall the version that works.
