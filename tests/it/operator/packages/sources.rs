@@ -25,6 +25,13 @@ async fn remove_all(stage: &Stage, name: &str) {
     stage.delete("a").await;
     stage.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
     until(stage, Kind::Repository, name, Value::is_null).await;
+    // Otherwise chance decides whether their deletion is part of the test, which the fault pass compares.
+    eventually("the deletion of its versions", async || {
+        let all = stage.request("GET", &format!("/apis/{API}/applicationpackageversions"), &json!({})).await.unwrap();
+        let mut names = all["items"].as_array().unwrap().iter().map(|it| it["metadata"]["name"].as_str().unwrap());
+        names.find(|it| it.starts_with(&format!("{name}-"))).map_or(Ok(()), |it| Err(it.to_owned()))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
