@@ -223,7 +223,7 @@ async fn begin() -> Result<ControlPlane, String> {
     };
     // What the host does about errors is under test.
     config.default_retry = false;
-    let client = kube::Client::try_from(config.clone()).map_err(|error| error.to_string())?;
+    let client = barbless_engine::setup::client(&config).map_err(|error| error.to_string())?;
     furnish(&client).await?;
     let version = send(&client, "GET", "/version", &Value::Null).await.map_err(|error| error.to_string())?;
     let took = begun.elapsed().as_secs_f32();

@@ -162,7 +162,7 @@ impl Target {
 
 /// The way to a server, for the runtime that this is called in.
 fn relay(config: kube::Config) -> Relay {
-    let client = kube::Client::try_from(config).unwrap();
+    let client = barbless_engine::setup::client(&config).unwrap();
     Relay::new(move |request| {
         let client = client.clone();
         Box::pin(async move {
