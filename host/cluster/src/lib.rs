@@ -113,6 +113,7 @@ struct Inner {
     patience: watch::WatchTimeouts,
     discovery: discovery::Discovery,
     hubs: watch::Hubs,
+    changed: watch::ChangedObjects,
     recent: recent::Recent,
 }
 
@@ -139,6 +140,7 @@ impl Cluster {
                 patience,
                 discovery: discovery::Discovery::default(),
                 hubs: watch::Hubs::default(),
+                changed: watch::ChangedObjects::default(),
                 recent: recent::Recent::default(),
             }),
         }

@@ -294,6 +294,11 @@ impl Work<'_> {
         }
         let mut pause = CONFLICT_PAUSE;
         let mut in_doubt = false;
+        match Box::pin(self.merge_into_watched_copy()).await {
+            Some(Err(refusal)) if refusal.is_lost_race() => in_doubt = refusal.is_in_doubt(),
+            Some(outcome) => return outcome,
+            None => {}
+        }
         for _ in 0..CONFLICT_RETRIES {
             match self.attempt().await {
                 Err(refusal) if refusal.is_lost_race() => {
@@ -313,6 +318,21 @@ impl Work<'_> {
             object: self.operation.target.to_string(),
             attempts: CONFLICT_RETRIES,
         }))
+    }
+
+    /// Sends a merge patch without reading the object, if a watch has just shown it. Only a write proves that the copy is
+    /// current, so any verdict without one is left to [`Self::attempt`].
+    async fn merge_into_watched_copy(&self) -> Option<Outcome> {
+        let copy = self.cluster.inner.changed.take(&self.operation.target)?;
+        let Action::MergePatch { patch } = &self.operation.action else { return None };
+        // The copy lacks `managedFields`, so a change of them could not be checked.
+        if self.operation.subresource.is_some() || patch.pointer("/metadata/managedFields").is_some() {
+            return None;
+        }
+        grant::allows_object(self.application, self.operation, &copy).into_result().ok()?;
+        let after = patch::merge(Value::clone(&copy), patch).ok().filter(|after| *after != *copy)?;
+        self.check_replacement(&copy, &copy, &after).await.ok()?;
+        Some(self.send_replacement(&copy, &copy, after).await)
     }
 
     async fn attempt(&self) -> Outcome {
@@ -439,13 +459,22 @@ impl Work<'_> {
 
     /// Replaces the live object, or a subresource of it, after a last look at the result. `before` is what the result
     /// takes the place of: the live object, or its scale.
-    async fn replace(&self, live: &Value, before: &Value, mut after: Value) -> Outcome {
-        grant::check_result(self.application, self.operation, before, &after).into_result()?;
-        self.check_write(Some(before), &after).await?;
+    async fn replace(&self, live: &Value, before: &Value, after: Value) -> Outcome {
+        self.check_replacement(live, before, &after).await?;
+        self.send_replacement(live, before, after).await
+    }
+
+    async fn check_replacement(&self, live: &Value, before: &Value, after: &Value) -> Result<(), Refusal> {
+        grant::check_result(self.application, self.operation, before, after).into_result()?;
+        self.check_write(Some(before), after).await?;
         // Also for `status`: the API server takes metadata of built-in kinds from there too.
         if self.operation.subresource != Some(Subresource::Scale) {
-            self.check_owners(&after, Some(live)).await?;
+            self.check_owners(after, Some(live)).await?;
         }
+        Ok(())
+    }
+
+    async fn send_replacement(&self, live: &Value, before: &Value, mut after: Value) -> Outcome {
         set_version(&mut after, live);
         if let Some(after) = after.get_mut("metadata").and_then(Value::as_object_mut) {
             // Who owns which field is the API server's to say.

@@ -7,7 +7,6 @@
 //! Whoever keeps only a part of each object takes [`Cluster::observe`] instead: it gives the objects of a list one by
 //! one, so that nobody holds all of them, and equal selections share one watch.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::reason::Code;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
-use kube::api::{Api, DynamicObject};
+use kube::api::Api;
 use kube::runtime::utils::{Backoff, ResetTimerBackoff};
 use kube::runtime::{WatchStreamExt, watcher};
 use serde_json::Value;
@@ -27,13 +26,17 @@ use crate::discovery::Resource;
 use crate::error::{Error, chain};
 use crate::limits::{PAGE, UNSERVED_PAUSE, UNSERVED_PAUSE_MAX, WATCH_PAUSE, WATCH_PAUSE_MAX, WATCH_WELL};
 
+mod changed;
 mod namespaces;
+mod object;
 mod shared;
 mod timeouts;
 
+pub(crate) use changed::ChangedObjects;
 pub(crate) use shared::Hubs;
 pub(crate) use timeouts::WatchTimeouts;
 
+use object::WatchedObject;
 use timeouts::Unanswered;
 
 /// A selection of objects.
@@ -99,7 +102,7 @@ pub enum Observation {
     },
 }
 
-type Events = BoxStream<'static, Result<watcher::Event<DynamicObject>, watcher::Error>>;
+type Events = BoxStream<'static, Result<watcher::Event<WatchedObject>, watcher::Error>>;
 
 enum State {
     /// The kind is to be looked up, after this pause.
@@ -207,7 +210,7 @@ async fn step(cluster: &Cluster, spec: &WatchSpec, state: State) -> (State, Opti
 
 fn open(cluster: &Cluster, spec: &WatchSpec, resource: &Resource) -> Events {
     let client = cluster.watch_client().clone();
-    let api: Api<DynamicObject> = match &spec.namespace {
+    let api: Api<WatchedObject> = match &spec.namespace {
         Some(namespace) => Api::namespaced_with(client, namespace, &resource.api),
         None => Api::all_with(client, &resource.api),
     };
@@ -289,21 +292,16 @@ pub(crate) fn label_selector(selector: &LabelSelector) -> String {
 }
 
 /// The object as JSON, if it is one of those asked for.
-fn selected(spec: &WatchSpec, resource: &Resource, mut object: DynamicObject) -> Option<Arc<Value>> {
-    if spec.names.len() > 1 {
-        let names: BTreeSet<&str> = spec.names.iter().map(String::as_str).collect();
-        if !object.metadata.name.as_deref().is_some_and(|name| names.contains(name)) {
-            return None;
-        }
+fn selected(spec: &WatchSpec, resource: &Resource, object: WatchedObject) -> Option<Arc<Value>> {
+    let mut fields = object.fields;
+    let name = &fields.entry("metadata").or_insert_with(|| Value::Object(serde_json::Map::new()))["name"];
+    if spec.names.len() > 1 && !spec.names.iter().any(|wanted| name == wanted) {
+        return None;
     }
-    object.metadata.managed_fields = None;
-    let mut value = serde_json::to_value(object).ok()?;
     // Items of a list do not say what they are.
-    if let Some(map) = value.as_object_mut() {
-        map.insert("apiVersion".to_owned(), resource.api.api_version.clone().into());
-        map.insert("kind".to_owned(), resource.api.kind.clone().into());
-    }
-    Some(Arc::new(value))
+    fields.insert("apiVersion".to_owned(), resource.api.api_version.clone().into());
+    fields.insert("kind".to_owned(), resource.api.kind.clone().into());
+    Some(Arc::new(fields.into()))
 }
 
 fn failed(error: &Error) -> Observation {

@@ -277,3 +277,49 @@ async fn deleting_an_unserved_kind_succeeds_unless_another_version_is_served() {
         ("KindNotServed", "the cluster does not serve apps/v1beta1 Deployment")
     );
 }
+
+/// Changes the ConfigMap `c`, and waits until a binding's watch has shown that.
+async fn watched_change(cluster: &Cluster) {
+    use futures::StreamExt as _;
+    let target = reference("v1", "ConfigMap", "demo", "c");
+    cluster.put(config_map("c", json!({"k": "old"}))).await;
+    let mut seen = Box::pin(cluster.observe(crate::WatchSpec::all(target.gvk.clone(), Some("demo".to_owned()))));
+    while seen.next().await != Some(crate::Observation::ListEnds) {}
+    cluster.touch(&target, json!({"data": {"k": "seen"}})).await;
+    assert!(matches!(seen.next().await, Some(crate::Observation::Applied(_))));
+}
+
+#[tokio::test]
+async fn a_merge_patch_of_an_object_that_a_watch_just_showed_needs_no_read() {
+    let (devcluster, cluster) = start(false).await;
+    watched_change(&cluster).await;
+    let reads = devcluster.requests().get("get").copied();
+    let patch = operation(Action::MergePatch { patch: json!({"data": {"more": "x"}}) });
+    assert_eq!(reason(&perform(&cluster, &patch).await), "Done");
+    assert_eq!(devcluster.requests().get("get").copied(), reads);
+    let live = cluster.read(&reference("v1", "ConfigMap", "demo", "c")).await.unwrap();
+    assert_eq!(live["data"], json!({"k": "seen", "more": "x"}));
+    let managers =
+        live["metadata"]["managedFields"].as_array().unwrap().iter().map(|it| it["manager"].as_str().unwrap());
+    assert_eq!(std::collections::BTreeSet::from_iter(managers), [MANAGER, "somebody"].into());
+}
+
+#[tokio::test]
+async fn a_stale_watched_copy_decides_nothing() {
+    let foreign = json!({"metadata": {"labels": {barbless_domain::grant::INSTANCE_LABEL: "other"}}});
+    for (meanwhile, patch, result, expected) in [
+        (json!({"data": {"new": "y"}}), json!({"k": "x"}), "Done", json!({"k": "x", "new": "y"})),
+        (json!({"data": {"k": "new"}}), json!({"k": "seen"}), "Done", json!({"k": "seen"})),
+        (foreign, json!({"k": "x"}), "ForeignObject", json!({"k": "seen"})),
+    ] {
+        let (_devcluster, cluster) = start(false).await;
+        watched_change(&cluster).await;
+        while cluster.shared_watches() > 0 {
+            tokio::task::yield_now().await;
+        }
+        cluster.touch(&reference("v1", "ConfigMap", "demo", "c"), meanwhile).await;
+        let patch = operation(Action::MergePatch { patch: json!({"data": patch}) });
+        assert_eq!(reason(&perform(&cluster, &patch).await), result);
+        assert_eq!(data(&cluster, "c").await, expected);
+    }
+}

@@ -217,6 +217,7 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
                 }
                 Observation::ListEnds => listing = false,
                 Observation::Failed { .. } => hand_on(&mut late, &seen).await,
+                Observation::Applied(object) if key.1.is_none() => cluster.inner.changed.put(object),
                 Observation::Listed(_) | Observation::Applied(_) | Observation::Deleted(_) => {}
             }
             hand_on(&mut members, &seen).await;
