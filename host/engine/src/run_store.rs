@@ -41,7 +41,7 @@ const UNWRITTEN: usize = 1024;
 /// written without.
 const UNWRITTEN_INPUTS: usize = 64;
 /// The shortest time between two commits. A commit costs more than a small run.
-const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a reader waits for a commit.
 const FLUSH_WAIT: Duration = Duration::from_secs(5);
 /// Bytes of the input of one run that are kept in memory, where there is no disk.

@@ -25,8 +25,6 @@ const INSTANCES_MAX: u32 = 50;
 const MEMORIES_MAX: u32 = 4;
 /// Tables of one component.
 const TABLES_MAX: u32 = 8;
-/// Idle ticks after which the ticker goes to sleep: one second keeps busy hosts from waking it for every call.
-const IDLE_TICKS: u32 = 100;
 
 /// The settings of the engine that decide how code is compiled and checked. The compiling child uses the same.
 ///
@@ -243,17 +241,12 @@ impl Drop for Machine {
 
 impl Pulse {
     fn beat(&self, engine: &Engine, tick: Duration) {
-        let mut idle = 0;
         while !self.stop.load(Ordering::Acquire) {
-            if self.in_flight.load(Ordering::Acquire) > 0 {
-                idle = 0;
-            } else {
-                idle += 1;
-            }
-            if idle > IDLE_TICKS {
+            if self.in_flight.load(Ordering::Acquire) == 0 {
                 std::thread::park();
-                idle = 0;
-            } else {
+            }
+            // Also if the call has already ended, so that a busy host wakes this thread at most once per tick.
+            if !self.stop.load(Ordering::Acquire) {
                 std::thread::sleep(tick);
                 engine.increment_epoch();
             }
