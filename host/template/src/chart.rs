@@ -11,7 +11,7 @@ mod schema;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::{cell::OnceCell, collections::BTreeMap, rc::Rc};
 
 use serde_json::{Map, Value as Json};
 
@@ -83,8 +83,31 @@ impl Chart {
     }
 }
 
-/// Loads a chart and computes its values.
-pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan, Error> {
+/// A loaded chart with its merged and validated values.
+pub(crate) struct Prepared {
+    root: Chart,
+    values: Json,
+    warnings: Vec<String>,
+}
+
+/// The templates of a chart with their data. `prepared` is empty, or was filled with the same files and values.
+pub(crate) fn plan(
+    input: &Input<'_>,
+    prepared: &OnceCell<Prepared>,
+    warnings: &mut Vec<String>,
+) -> Result<Plan, Error> {
+    let Prepared { root, values, warnings: earlier } = match prepared.get() {
+        Some(prepared) => prepared,
+        None => prepare(input).map(|new| prepared.get_or_init(|| new))?,
+    };
+    warnings.extend_from_slice(earlier);
+    let mut plan = Plan { name: root.name().to_string(), templates: Vec::new(), crds: Vec::new() };
+    collect(root, root.name(), true, &render::values(values, Value::typed), &Roots::new(input), &mut plan);
+    definitions(root, root.name(), &mut plan.crds);
+    Ok(plan)
+}
+
+fn prepare(input: &Input<'_>) -> Result<Prepared, Error> {
     let mut root = load::load(&input.files.0, &input.limits)?;
     if root.is_library() {
         return Err(Error::chart("Chart.yaml", "library charts are not installable")
@@ -100,17 +123,13 @@ pub(crate) fn plan(input: &Input<'_>, warnings: &mut Vec<String>) -> Result<Plan
             return Err(Error::chart("values", format!("the values must be a map, not of type {kind}")));
         }
     };
-    dependencies::process(&mut root, &user, warnings)?;
-    let values = coalesce::coalesce_values(&root, user, warnings)?;
+    let mut warnings = Vec::new();
+    dependencies::process(&mut root, &user, &mut warnings)?;
+    let values = coalesce::coalesce_values(&root, user, &mut warnings)?;
     if !input.skip_schema_validation {
         schema::check(&root, &values, &input.limits)?;
     }
-    let roots = Roots::new(input);
-    let values = render::values(&Json::Object(values), Value::typed);
-    let mut plan = Plan { name: root.name().to_string(), templates: Vec::new(), crds: Vec::new() };
-    collect(&root, root.name(), true, &values, &roots, &mut plan);
-    definitions(&root, root.name(), &mut plan.crds);
-    Ok(plan)
+    Ok(Prepared { root, values: Json::Object(values), warnings })
 }
 
 /// The defaults of a chart and of the subcharts that the values of the input enable.

@@ -81,7 +81,8 @@ fn render_and_assign(input: &Input<'_>, options: &Options, state: &ReleaseState)
     let namespace = &input.release.namespace;
     let cluster = CachedLookup::new(input.lookup, namespace);
     let lookup = MaskedLookup::new(&cluster, state, &state.lookup_mask);
-    let renderer = Renderer { input, options, lookup: &lookup, release: &input.release };
+    let shared = &render::SharedWork::default();
+    let renderer = Renderer { input, options, shared, lookup: &lookup, release: &input.release };
     let locations = Locations::find(&renderer, state.values.salt)?;
 
     let deployed = LazyCell::new(|| Fields::of(&state.deployed, namespace));
@@ -148,7 +149,8 @@ fn render_with_values(
 /// # Errors
 /// As [`render`](crate::render()).
 pub fn render_detecting_secrets(input: &Input<'_>, options: &Options) -> Result<(Rendered, bool), Error> {
-    let renderer = Renderer { input, options, lookup: input.lookup, release: &input.release };
+    let shared = &render::SharedWork::default();
+    let renderer = Renderer { input, options, shared, lookup: input.lookup, release: &input.release };
     let (rendered, tracker) = renderer.run(Tracker::new(Mode::Stream, input.seed, BTreeMap::new()));
     let rendered = rendered?;
     if tracker.calls.is_empty() {
@@ -168,6 +170,7 @@ pub fn render_detecting_secrets(input: &Input<'_>, options: &Options) -> Result<
 struct Renderer<'a> {
     input: &'a Input<'a>,
     options: &'a Options,
+    shared: &'a render::SharedWork,
     lookup: &'a dyn Lookup,
     release: &'a Release,
 }
@@ -184,7 +187,7 @@ impl Renderer<'_> {
             seed: tracker.seed,
             ..*self.input
         };
-        (render::render_tracked(&input, self.options, Some(&mut tracker)), tracker)
+        (render::render_tracked(&input, self.options, self.shared, Some(&mut tracker)), tracker)
     }
 
     fn fields(&self, rendered: &Rendered, aliases: &fields::Aliases) -> Fields {

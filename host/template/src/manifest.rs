@@ -1,6 +1,6 @@
 //! Rendered text to objects: documents, their order, and what `helm template` would print.
 
-use std::sync::LazyLock;
+use std::{collections::HashMap, sync::LazyLock};
 
 use barbless_compat::kind_order::{INSTALL_ORDER, UNINSTALL_ORDER, rank};
 pub use barbless_compat::kind_order::{install_rank, uninstall_rank};
@@ -112,8 +112,38 @@ pub(crate) fn documents(text: &str) -> Vec<Document<'_>> {
     found
 }
 
+/// The documents of one evaluation by their text. Most of them are the same in the next.
+#[derive(Default)]
+pub(crate) struct ParsedDocuments {
+    objects: HashMap<String, Json>,
+    is_recording: bool,
+}
+
+impl ParsedDocuments {
+    /// Begins an evaluation. Only the first that `may_repeat` is kept, which bounds the memory.
+    pub(crate) fn begin(&mut self, may_repeat: bool) {
+        self.is_recording = may_repeat && self.objects.is_empty();
+    }
+
+    fn read(&mut self, text: String, nodes: usize) -> Result<Json, yaml::ReadError> {
+        if let Some(object) = self.objects.get(&text) {
+            return Ok(object.clone());
+        }
+        let object = yaml::read(&text, nodes)?;
+        if self.is_recording {
+            self.objects.insert(text, object.clone());
+        }
+        Ok(object)
+    }
+}
+
 /// The objects of one rendered file, in the order of the text. `None` stands for a document that holds only comments.
-pub(crate) fn parse(source: &str, text: &str, nodes: usize) -> Result<Vec<(String, Option<Manifest>)>, Error> {
+pub(crate) fn parse(
+    source: &str,
+    text: &str,
+    nodes: usize,
+    known: &mut ParsedDocuments,
+) -> Result<Vec<(String, Option<Manifest>)>, Error> {
     let mut parsed = Vec::new();
     for Document { line: start, text: piece } in documents(text) {
         // The second of two separators in a row stays in Helm's output, but is no part of the object's text.
@@ -128,7 +158,7 @@ pub(crate) fn parse(source: &str, text: &str, nodes: usize) -> Result<Vec<(Strin
             Error { kind: Kind::Manifest, line, column, snippet, ..error }
         };
         // Separated documents have lost the line break that ends them, and with it that of a last block scalar.
-        let object = yaml::read(&format!("{piece}\n"), nodes).map_err(|error| {
+        let object = known.read(format!("{piece}\n"), nodes).map_err(|error| {
             if error.too_large {
                 return Error::limit(source, crate::limits::Limit::Document);
             }
@@ -214,11 +244,15 @@ impl Entry {
 }
 
 /// Parses the files, given in the order of their paths, and sorts what they hold.
-pub(crate) fn collect<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, nodes: usize) -> Result<Sorted, Error> {
+pub(crate) fn collect<'f>(
+    files: impl Iterator<Item = (&'f str, &'f str)>,
+    nodes: usize,
+    known: &mut ParsedDocuments,
+) -> Result<Sorted, Error> {
     let (mut release, mut hooks): (Vec<Entry>, Vec<Entry>) = (Vec::new(), Vec::new());
     let mut left_out = Vec::new();
     for (source, text) in files {
-        for (text, manifest) in parse(source, text, nodes)? {
+        for (text, manifest) in parse(source, text, nodes, known)? {
             let annotation = manifest.as_ref().and_then(Manifest::hook_annotation);
             let is_hook = annotation.is_some();
             // Helm ignores an object that names no event it knows.

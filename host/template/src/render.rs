@@ -1,6 +1,7 @@
 //! A package or chart, with values, to text and objects.
 
 use std::{
+    cell::{OnceCell, RefCell},
     collections::{BTreeMap, BTreeSet, HashMap},
     rc::Rc,
     sync::Arc,
@@ -314,15 +315,23 @@ pub fn render(input: &Input<'_>) -> Result<Rendered, Error> {
 /// # Errors
 /// As [`render`].
 pub fn render_with(input: &Input<'_>, options: &Options) -> Result<Rendered, Error> {
-    render_tracked(input, options, None)
+    render_tracked(input, options, &SharedWork::default(), None)
+}
+
+/// What the evaluations of one render have in common. They must have the same files, values and limits.
+#[derive(Default)]
+pub(crate) struct SharedWork {
+    chart: OnceCell<chart::Prepared>,
+    documents: RefCell<manifest::ParsedDocuments>,
 }
 
 pub(crate) fn render_tracked(
     input: &Input<'_>,
     options: &Options,
+    shared: &SharedWork,
     tracker: Option<&mut Tracker>,
 ) -> Result<Rendered, Error> {
-    with_stack(&input.limits, || render_here(input, options, tracker))
+    with_stack(&input.limits, || render_here(input, options, shared, tracker))
 }
 
 /// Evaluation recurses once per nested template or block. It gets a stack of its own, sized for the depth that the limits
@@ -342,7 +351,7 @@ const STACK_PER_LEVEL: usize = 16 << 10;
 /// As [`render`], but for the manifests.
 pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
     with_stack(&input.limits, || {
-        let plan = plan(input, &Options::default(), &mut Vec::new())?;
+        let plan = plan(input, &Options::default(), &OnceCell::new(), &mut Vec::new())?;
         evaluate(&mut new_run(input, &Options::default()), &plan.templates).map(|outputs| as_text(&outputs))
     })
 }
@@ -352,7 +361,7 @@ pub fn render_files(input: &Input<'_>) -> Result<Vec<RenderedFile>, Error> {
 /// # Errors
 /// The chart is invalid, or the values violate a schema.
 pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
-    with_stack(&input.limits, || plan(input, &Options::default(), &mut Vec::new()).map(drop))
+    with_stack(&input.limits, || plan(input, &Options::default(), &OnceCell::new(), &mut Vec::new()).map(drop))
 }
 
 /// Internal. The defaults of a chart and of the subcharts that the values enable.
@@ -364,9 +373,14 @@ pub fn default_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
     with_stack(&input.limits, || chart::defaults(input))
 }
 
-fn plan(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> Result<Plan, Error> {
+fn plan(
+    input: &Input<'_>,
+    options: &Options,
+    chart: &OnceCell<chart::Prepared>,
+    warnings: &mut Vec<String>,
+) -> Result<Plan, Error> {
     if input.files.0.contains_key("Chart.yaml") {
-        chart::plan(input, warnings)
+        chart::plan(input, chart, warnings)
     } else {
         package(input, options, warnings)
     }
@@ -376,27 +390,35 @@ fn new_run<'i>(input: &'i Input<'_>, options: &'i Options) -> Run<'i> {
     Run::new(&input.limits, input.lookup, input.deadline, input.now_unix_ms, input.seed, options)
 }
 
-fn render_here(input: &Input<'_>, options: &Options, tracker: Option<&mut Tracker>) -> Result<Rendered, Error> {
+fn render_here(
+    input: &Input<'_>,
+    options: &Options,
+    shared: &SharedWork,
+    tracker: Option<&mut Tracker>,
+) -> Result<Rendered, Error> {
     let mut warnings = Vec::new();
-    let plan = plan(input, options, &mut warnings)?;
+    let plan = plan(input, options, &shared.chart, &mut warnings)?;
     let templates = if options.skip_templates { &[] } else { plan.templates.as_slice() };
     let mut run = new_run(input, options);
     run.tracker = tracker;
     let outputs = evaluate(&mut run, templates)?;
+    let documents = &mut *shared.documents.borrow_mut();
+    // Only templates that generate values are evaluated again.
+    documents.begin(run.tracker.as_ref().is_some_and(|tracker| tracker.has_calls()));
     drop(run);
     let files = as_text(&outputs);
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
     let objects = files.iter().filter(|file| !file.path.ends_with("NOTES.txt") && !is_partial(&file.path));
     let nodes = input.limits.document_nodes;
-    let sorted = manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes)?;
+    let sorted = manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes, documents)?;
     for (path, output) in &outputs {
         manifest::check_utf8(path, output.as_bytes(), &sorted.manifests)?;
     }
     warnings.extend(sorted.left_out);
     let mut crds = Vec::new();
     for (path, text) in plan.crds.iter().filter(|_| !options.skip_crd_parsing) {
-        crds.extend(manifest::parse(path, text, nodes)?.into_iter().filter_map(|(_, manifest)| manifest));
+        crds.extend(manifest::parse(path, text, nodes, documents)?.into_iter().filter_map(|(_, manifest)| manifest));
     }
     Ok(Rendered {
         files,

@@ -45,6 +45,10 @@ pub(crate) struct Tracker {
 }
 
 impl Tracker {
+    pub(crate) fn has_calls(&self) -> bool {
+        !self.calls.is_empty()
+    }
+
     pub(super) fn new(mode: Mode, seed: [u8; 32], assigned: BTreeMap<String, Entry>) -> Self {
         Self {
             mode,
