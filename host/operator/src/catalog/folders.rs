@@ -6,6 +6,7 @@ use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
@@ -38,7 +39,7 @@ impl Place {
         };
         let mut hasher = DefaultHasher::new();
         let mut visit = |path: &Path, _: &str| {
-            (path, path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))).hash(&mut hasher);
+            (path, file_stamp(path)).hash(&mut hasher);
             Ok(())
         };
         for script in bundle::scripts::paths(folder, "hooks") {
@@ -186,7 +187,32 @@ fn name_of(path: &Path) -> Option<String> {
     Some(package_name(&stem[..end.unwrap_or(stem.len())]))
 }
 
+/// Changes when the content of a file does.
+type FileStamp = (u64, u64, i64, i64);
+
+fn file_stamp(path: &Path) -> Option<FileStamp> {
+    path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))
+}
+
+/// An archive is unpacked for its name once, not at every look at its folder.
 fn chart_id(path: &Path) -> Result<VersionId, String> {
+    const ARCHIVES_MAX: usize = 4096;
+    static ARCHIVES: Mutex<BTreeMap<PathBuf, (FileStamp, VersionId)>> = Mutex::new(BTreeMap::new());
+    let archives = || ARCHIVES.lock().unwrap_or_else(PoisonError::into_inner);
+    let Some(stamp) = file_stamp(path).filter(|_| chart::is_archive(path)) else { return read_chart_id(path) };
+    if let Some((_, id)) = archives().get(path).filter(|(known, _)| *known == stamp) {
+        return Ok(id.clone());
+    }
+    let id = read_chart_id(path)?;
+    let mut archives = archives();
+    if archives.len() >= ARCHIVES_MAX {
+        archives.pop_first();
+    }
+    archives.insert(path.to_owned(), (stamp, id.clone()));
+    Ok(id)
+}
+
+fn read_chart_id(path: &Path) -> Result<VersionId, String> {
     let id = || {
         let manifest =
             chart::metadata(path)?.manifest().map_err(|problems| barbless_engine::report::failure_of(&problems))?;

@@ -94,3 +94,17 @@ fn the_files_of_a_chart_are_in_one_folder() {
     assert_eq!(unpack_chart(&file("values.yaml")).unwrap_err().reason, "BadPath");
     assert_eq!(unpack_chart(&["a/x", "b/x"].map(file).concat()).unwrap_err().reason, "DuplicateFile");
 }
+
+#[test]
+fn a_chart_archive_that_is_replaced_is_listed_with_its_new_version() {
+    let folder = tempfile::tempdir().unwrap();
+    for version in ["1.0.0", "1.0.0", "2.0.0-with-a-longer-name"] {
+        let about = format!("{{apiVersion: v2, name: web, version: {version}}}");
+        let archive = pack(&PackageSource::new().with("web/Chart.yaml", &about)).unwrap().0;
+        std::fs::write(folder.path().join("web.tgz"), archive).unwrap();
+        for _ in 0..2 {
+            let listing = crate::catalog::folders::Listing::of(&[folder.path().to_owned()], None);
+            assert_eq!(Vec::from_iter(listing.versions.into_keys()), [super::id("web", version)]);
+        }
+    }
+}
