@@ -469,7 +469,7 @@ impl<'r> PlanExecutor<'r> {
         };
         if let Some(target) = self.run.plan.target_of(step) {
             if let Some(object) = object {
-                self.applied.insert(target.clone(), object);
+                self.applied.insert(target.clone(), without_managed_fields(object));
             }
             if let Some(uid) = deleted {
                 self.deleted.insert(target.clone(), uid);
@@ -744,4 +744,12 @@ impl<'r> PlanExecutor<'r> {
             tracing::warn!(application = %run.application(), "not all failed objects could be deleted in time");
         }
     }
+}
+
+/// They are the largest part of a workload, and a watch does not show them either.
+fn without_managed_fields(mut object: Value) -> Value {
+    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+        metadata.remove("managedFields");
+    }
+    object
 }
