@@ -65,6 +65,10 @@ fn reduce(live: &Value, released: &Value, is_quantity: bool) -> Value {
             });
             Value::Array(items.collect())
         }
+        // Templates write large integers as `1e+06`, and the API server writes `0.0` as `0`.
+        (Value::Number(a), Value::Number(b)) if a.is_f64() != b.is_f64() && a.as_f64() == b.as_f64() => {
+            released.clone()
+        }
         _ if is_quantity && quantity(live).zip(quantity(released)).is_some_and(|(a, b)| (a - b).abs() < 1e-6) => {
             released.clone()
         }
@@ -77,7 +81,7 @@ fn is_zero(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(it) => !it,
-        Value::Number(it) => it.as_u64() == Some(0),
+        Value::Number(it) => it.as_f64() == Some(0.0),
         Value::String(it) => it.is_empty(),
         Value::Array(it) => it.is_empty(),
         Value::Object(it) => it.values().all(is_zero),
@@ -111,6 +115,8 @@ mod tests {
         let released = json!({"kind": "Secret", "stringData": {"a": "x"}, "data": {"b": "eQ=="}});
         assert_eq!(difference(&released, &json!({"kind": "Secret", "data": {"a": "eA==", "b": "eQ=="}})), None);
         assert_eq!(difference(&json!({"rules": []}), &json!({"rules": null})), None);
+        assert_eq!(difference(&json!({"a": 1e6, "b": 0.0, "c": 0.0}), &json!({"a": 1_000_000, "b": 0})), None);
+        assert!(difference(&json!({"a": 1.5}), &json!({"a": 1})).is_some());
     }
 
     #[test]
