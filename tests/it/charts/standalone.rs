@@ -167,6 +167,21 @@ async fn hooks_run_in_the_sandbox_and_none_is_skipped_unasked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_failed_delete_hook_names_the_flag_that_skips_it() {
+    let (stage, flags) = stage().await;
+    let _server = stage.serve(stage.api.router()).await;
+    let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: bye, annotations: {helm.sh/hook: pre-delete}}, \
+                data: {'not a key': x}}";
+    chart(&stage.path(""), "web", &[("templates/hook.yaml", hook)]);
+    run(&stage, &format!("install web web --yes {flags}"), 0).await;
+    let failed = run(&stage, "uninstall web --yes", 1).await;
+    assert!(failed.contains("skip them all with --no-hooks"), "{failed}");
+    assert_ne!(stage.config_map("web-config").await, Value::Null);
+    run(&stage, "uninstall web --yes --no-hooks", 0).await;
+    assert_eq!(stage.config_map("web-config").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
     let stage = Stage::new().await;
     let _server = stage.serve(stage.api.router()).await;

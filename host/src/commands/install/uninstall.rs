@@ -132,7 +132,8 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
     let permissions = identity.and_then(|it| it.requested_permissions).unwrap_or_default();
     show(session, args, release, "without an operator")?;
-    if !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some()) {
+    let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some());
+    if runs_hooks {
         terminal::show_permissions(release, &permissions)?;
     }
     if args.dry_run {
@@ -163,7 +164,14 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     let input = ApplicationInput { desired, options: release::parse(&application)?.options() };
     let mut instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
     instance.repositories = Some(crate::cli::AttachFlags::default().repositories(&session.cluster));
-    Box::pin(standalone::reconcile(session, instance, application, input, args.timeout, Arc::default())).await?;
+    let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
+    Box::pin(removal).await.map_err(|report| match runs_hooks && report.code != Code::Interrupted {
+        true => {
+            let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();
+            report.hint(format!("{known}if a delete hook cannot succeed, skip them all with --no-hooks"))
+        }
+        false => report,
+    })?;
     output::print(&format!("\n{release} is uninstalled\n"))
 }
 
