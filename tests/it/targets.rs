@@ -1,7 +1,8 @@
 //! Runs the integration tests in three passes, each in a process of its own: all of them on development clusters, then the
 //! scenarios (tests that start a [`Target`](crate::target::Target)) on a real control plane, and again under faults.
 //!
-//! The tests of `languages` run before these, one on each core.
+//! The tests of `languages` run before these, one on each core. Those of [`CLUSTER_WIDE`] have a second control plane, and run
+//! beside the last two passes.
 //!
 //! [`SCENARIOS`], [`DEVCLUSTER_ONLY`] and [`NOT_UNDER_FAULTS`] select the tests of the last two. No test is retried.
 
@@ -100,6 +101,10 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ),
 ];
 
+/// Modules whose tests take turns on a real control plane, because each needs all of it. Among the others, they would fill
+/// every thread with a test that waits.
+const CLUSTER_WIDE: &[&str] = &["modules::", "operator::packages::"];
+
 /// The seed of the faults, unless the environment has one.
 const SEED: u64 = 1;
 /// Limits all passes to the tests whose names start with one of these comma-separated prefixes.
@@ -134,28 +139,36 @@ fn all_passes() {
     problems.extend(unselected(&scenarios, SCENARIOS));
     if only.is_none() {
         let excluded = DEVCLUSTER_ONLY.iter().chain(NOT_UNDER_FAULTS).map(|(selector, _)| selector);
-        problems.extend(unused(&scenarios, SCENARIOS.iter().chain(excluded).copied()));
+        problems.extend(unused(&scenarios, SCENARIOS.iter().chain(CLUSTER_WIDE).chain(excluded).copied()));
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     let except = |table: &[(&str, &str)]| -> Vec<&str> {
         scenarios.iter().copied().filter(|name| !table.iter().any(|(selector, _)| selects(selector, name))).collect()
     };
 
-    let real = match envtest::source() {
-        Ok(_) => {
-            let real = Pass::run("real", &except(DEVCLUSTER_ONLY), 3, &[(TARGET, "real")]);
-            problems.extend(real.problems());
-            problems.extend(real.without_target());
-            real.summary()
-        }
-        Err(why) => {
-            assert!(!is_ci, "CI needs a real control plane: {why}");
-            format!("real SKIPPED ({why})")
-        }
+    let source = envtest::source();
+    assert!(!is_ci || source.is_ok(), "CI needs a real control plane: {source:?}");
+    let on_real = if source.is_ok() { except(DEVCLUSTER_ONLY) } else { Vec::new() };
+    let has_second_plane = matches!(source, Ok(envtest::Source::Programs(_)));
+    let (cluster_wide, others): (Vec<_>, Vec<_>) =
+        on_real.iter().partition(|name| has_second_plane && CLUSTER_WIDE.iter().any(|it| selects(it, name)));
+    // The control plane collects its garbage less often, which trades memory for time.
+    let run_real = |name, tests: &[&str], threads| {
+        (!tests.is_empty()).then(|| Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]))
     };
-
     let seed = seed().unwrap_or(SEED).to_string();
-    let faults = Pass::run("under faults", &except(NOT_UNDER_FAULTS), 4, &[(TARGET, "devcluster"), (FAULTS, &seed)]);
+    let (real, faults) = std::thread::scope(|scope| {
+        let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, 1));
+        let others = run_real("real", &others, 3);
+        let faults =
+            Pass::run("under faults", &except(NOT_UNDER_FAULTS), 4, &[(TARGET, "devcluster"), (FAULTS, &seed)]);
+        (Vec::from_iter(others.into_iter().chain(cluster_wide.join().unwrap())), faults)
+    });
+    problems.extend(real.iter().flat_map(|pass| [pass.problems(), pass.without_target()].concat()));
+    let real = match source {
+        Ok(_) => Vec::from_iter(real.iter().map(Pass::summary)).join(", "),
+        Err(why) => format!("real SKIPPED ({why})"),
+    };
     problems.extend(faults.problems());
     problems.extend(faults.without_target());
     problems.extend(faults.repeated_writes());
