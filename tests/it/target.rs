@@ -60,7 +60,7 @@ impl Target {
         if std::env::var(TARGET).is_ok_and(|it| it == "real") {
             let plane = envtest::control_plane().await;
             let namespace = plane.make_namespace().await;
-            let front = Front::Real(relay(plane.config()));
+            let front = Front::Real(relay(&plane.config()));
             return Self { front, scenario: Scenario::begin(name, namespace, Some(plane)) };
         }
         let front = Front::Dev(DevCluster::start(config).await.unwrap());
@@ -161,8 +161,8 @@ impl Target {
 }
 
 /// The way to a server, for the runtime that this is called in.
-fn relay(config: kube::Config) -> Relay {
-    let client = barbless_engine::setup::client(&config).unwrap();
+fn relay(config: &kube::Config) -> Relay {
+    let client = barbless_engine::setup::client(config).unwrap();
     Relay::new(move |request| {
         let client = client.clone();
         Box::pin(async move {
