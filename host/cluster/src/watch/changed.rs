@@ -24,7 +24,10 @@ pub(crate) struct ChangedObjects(Mutex<VecDeque<(Instant, Arc<Value>)>>);
 
 impl ChangedObjects {
     pub(super) fn put(&self, object: &Arc<Value>) {
-        if remaining_bytes(object, BYTES_MAX).is_some() {
+        // After a CRD changes, an open watch still prunes by the old schema for a moment. A write from such a copy would drop
+        // fields. The group of a custom resource always has a dot.
+        let is_built_in = object["apiVersion"].as_str().is_some_and(|it| !it.contains('.'));
+        if is_built_in && remaining_bytes(object, BYTES_MAX).is_some() {
             let mut all = self.locked();
             all.truncate(OBJECTS_MAX - 1);
             all.push_front((Instant::now(), Arc::clone(object)));
@@ -61,5 +64,25 @@ fn remaining_bytes(value: &Value, budget: usize) -> Option<usize> {
             map.iter().try_fold(left, |left, (key, item)| remaining_bytes(item, left.checked_sub(key.len())?))
         }
         _ => Some(left),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_small_built_in_objects_with_a_version_are_kept_and_each_is_taken_once() {
+        for (api_version, version, bytes, is_kept) in
+            [("apps/v1", "1", 1, true), ("a.io/v1", "1", 1, false), ("v1", "", 1, false), ("v1", "1", BYTES_MAX, false)]
+        {
+            let metadata = json!({"name": "a", "resourceVersion": version});
+            let object = json!({"apiVersion": api_version, "kind": "A", "metadata": metadata, "b": "c".repeat(bytes)});
+            let (changed, target) = (ChangedObjects::default(), ObjectRef::of(&object).unwrap());
+            changed.put(&Arc::new(object));
+            assert_eq!((changed.take(&target).is_some(), changed.take(&target)), (is_kept, None), "{api_version}");
+        }
     }
 }
