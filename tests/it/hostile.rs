@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::world::{Running, World, component, nothing, package};
 
-fn hostile() -> PackageSource {
+pub(crate) fn hostile() -> PackageSource {
     let mut source = package("hostile");
     let manifest = String::from_utf8(source.get("package.yaml").unwrap().to_vec()).unwrap();
     let manifest = format!(

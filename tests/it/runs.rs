@@ -196,20 +196,11 @@ async fn runs_can_be_read_while_they_are_being_kept() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path();
     let world = World::with_runs(RunLog::open(data).unwrap()).await;
-    let mut source = package("hostile");
-    source.insert("hooks/hostile.wasm", component("tests/guests/hostile.wasm")).unwrap();
-    let app = world.install("hostile", source, json!({})).await;
+    let app = world.install("hostile", crate::hostile::hostile(), json!({})).await;
     app.ready().await;
     for round in 1..=3 {
-        app.run("well-behaved").await;
-        let mut seen = 0;
-        for _ in 0..100 {
-            seen = runs_of(&documents(&over(data, &["runs", "-o", "json"])), "well-behaved").len();
-            if seen == round {
-                break;
-            }
-        }
-        assert_eq!(seen, round);
+        written(data, &[app.run("well-behaved").await]);
+        assert_eq!(runs_of(&documents(&over(data, &["runs", "-o", "json"])), "well-behaved").len(), round);
     }
     let run = app.run("well-behaved").await;
     written(data, &[Arc::clone(&run)]);
