@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
 use barbless_domain::attachment::{AttachmentSpec, FIELDS};
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::extensions::Repositories;
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::catalog::Catalogue;
 use serde_json::{Map, Value, json};
 
 use crate::cli::AttachFlags;

@@ -20,7 +20,7 @@ pub mod bundle {
 
 /// Fetches packages from folders, OCI layouts and registries.
 pub mod catalogue {
-    pub use barbless_operator::catalog::{Catalogue, LOCAL};
+    pub use barbless_catalog::{Catalogue, LOCAL};
 }
 
 /// Inspects applications and modules.

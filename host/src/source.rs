@@ -6,6 +6,9 @@ mod helm_config;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use barbless_catalog::image::{Image, Part};
+use barbless_catalog::pull;
+use barbless_catalog::registry::Registry;
 use barbless_domain::catalogue::chart_index::Entry;
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::selection::Wanted;
@@ -15,9 +18,6 @@ use barbless_domain::package::chart::package_name;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::catalog::image::{Image, Part};
-use barbless_operator::catalog::pull;
-use barbless_operator::catalog::registry::Registry;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -28,7 +28,7 @@ const COMMAND_FILTER: &str = "warn,barbless::progress=info,barbless::application
 /// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
 const LOG_TARGETS: &[(&str, &[&str])] = &[
     ("barbless::bundle", &["barbless_engine::bundle"]),
-    ("barbless::catalogue", &["barbless_operator::catalog"]),
+    ("barbless::catalogue", &["barbless_catalog"]),
     ("barbless::debug", &["barbless_operator::inspect_api"]),
     ("barbless::dev", &["barbless::commands::dev", "barbless::local_package"]),
     ("barbless::driver", &["barbless_engine::reconciler"]),
@@ -42,6 +42,8 @@ const LOG_TARGETS: &[(&str, &[&str])] = &[
         &["barbless_operator::controller", "barbless_operator::fleet", "barbless_operator::admission"],
     ),
     ("barbless_engine::reconciler::report", &["barbless_engine::reconciler::control::status"]),
+    ("barbless_operator::catalog", &["barbless_catalog"]),
+    ("barbless_operator=", &["barbless_catalog="]),
     ("barbless::runs", &["barbless_engine::run_store"]),
 ];
 
@@ -120,6 +122,10 @@ mod tests {
         assert_eq!(
             super::with_moved_targets("warn,barbless::driver::release=debug,barbless::hook=off"),
             "warn,barbless::driver::release=debug,barbless::hook=off,barbless_engine::reconciler::release=debug"
+        );
+        assert_eq!(
+            super::with_moved_targets("barbless_operator=debug"),
+            "barbless_operator=debug,barbless_catalog=debug"
         );
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::sync::LazyLock;
 
+use barbless_catalog::image::{Image, Part, Store, digest};
 use barbless_cluster::Record;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::schedule::{Schedule, Zone};
-use barbless_operator::catalog::image::{Image, Part, Store, digest};
 use barbless_template::{Assigned, Files, Input, Limits};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value, json};

@@ -216,14 +216,17 @@ fn crates_know_only_those_that_the_design_allows() {
         (
             "barbless-operator",
             &[
+                "barbless-catalog",
                 "barbless-cluster",
                 "barbless-domain",
                 "barbless-engine",
-                "barbless-health",
+                "barbless-inspect",
                 "barbless-sandbox",
                 "barbless-yaml",
             ],
         ),
+        ("barbless-catalog", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-yaml"]),
+        ("barbless-inspect", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-health"]),
         ("barbless-devcluster", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
@@ -251,6 +254,30 @@ fn crates_know_only_those_that_the_design_allows() {
         }
     }
     none(&findings, "edges that the design does not allow");
+}
+
+#[test]
+fn the_command_line_imports_the_operator_only_to_run_one() {
+    let members = members();
+    let host = members.iter().find(|member| member.name == "barbless").unwrap();
+    let folder = host.folder().join("src");
+    let mut importers = Vec::new();
+    for file in sources(&members, host) {
+        let Ok(path) = file.strip_prefix(&folder) else { continue };
+        if code(&read(&file)).iter().any(|(_, line)| line.contains("barbless_operator")) {
+            importers.push(path.display().to_string());
+        }
+    }
+    importers.sort();
+    // `dev` runs an operator for a folder of modules. The first and the last only re-export.
+    let allowed = [
+        "cli.rs",
+        "commands/dev/platform.rs",
+        "commands/dev/platform/session.rs",
+        "commands/operator.rs",
+        "released.rs",
+    ];
+    assert_eq!(importers, allowed);
 }
 
 #[test]

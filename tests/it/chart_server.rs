@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use barbless_operator::catalog::image::digest;
+use barbless_catalog::image::digest;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::{Json, Router};
+use barbless_catalog::api_failure;
 use barbless_cluster::User;
 use barbless_domain::admission::{self, Decision, Facts, Review};
 use barbless_domain::catalogue::signature::is_unverified;
@@ -31,7 +32,6 @@ use serde_json::{Value, json};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::catalog::api_failure;
 use crate::shared::Shared;
 use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::reason::Code;
 use barbless_engine::metrics::Metrics;
@@ -20,7 +21,6 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::catalog::Catalogue;
 use crate::config::Config;
 use crate::fleet::Fleet;
 use crate::shared::LEASE;
@@ -254,7 +254,8 @@ async fn follow_sources(shared: Arc<Shared>) {
     if shared.shard_count == 1 {
         leading.cancelled().await;
     }
-    let repositories = leading.run_until_cancelled(Box::pin(crate::catalog::controller::run(&shared.catalogue, None)));
+    let repositories =
+        leading.run_until_cancelled(Box::pin(barbless_catalog::controller::run(&shared.catalogue, None)));
     let key = Box::pin(shared.cluster.follow_record_key(&shared.config.namespace));
     tokio::join!(repositories, key, approvals::follow(Arc::clone(&shared)));
 }

@@ -11,28 +11,18 @@ use axum::{Extension, Json, Router};
 use barbless_domain::reason::Code;
 use barbless_engine::documents::Redacted;
 use barbless_engine::report::Report;
+use barbless_inspect::leader;
+use barbless_inspect::query::{self, Query, ROOT, View};
+use barbless_inspect::status::Reader;
 use serde_json::json;
 use tokio::sync::Semaphore;
 
 use crate::server::ClientCertificates;
 use crate::shared::Shared;
-use query::{Query, ROOT, View};
-use status::Reader;
 
-pub(crate) mod auth;
-pub mod errors;
-mod held_hooks;
-mod history;
-pub mod leader;
-pub mod query;
-mod recording;
-pub mod replica;
-pub mod routing;
-mod run_input;
-pub mod runs;
-pub mod status;
-pub mod tree;
-pub mod why;
+mod auth;
+mod ownership;
+mod replica;
 
 /// Callers that are checked at once: anybody can cause these requests to the API server.
 const REVIEWS: usize = 4;
@@ -116,7 +106,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Redacted, Report> {
     if let Some(document) = Box::pin(reader.read(query)).await? {
         return Ok(document);
     }
-    routing::check(shared, query)?;
+    ownership::check(shared, query)?;
     leader::document(shared, query).await
 }
 

@@ -4,7 +4,6 @@
 #![forbid(unsafe_code)]
 
 pub mod admission;
-pub mod catalog;
 pub mod config;
 pub mod controller;
 pub mod fleet;

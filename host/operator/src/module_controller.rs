@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use barbless_catalog::Catalogue;
 use barbless_cluster::{Error, SeenModule};
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::configuration::Configuration;
@@ -22,7 +23,6 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::catalog::Catalogue;
 use crate::modules::{ModuleSet, Modules, Running};
 use crate::shared::Shared;
 use purge::purge;

@@ -25,18 +25,8 @@ mod tests;
 pub mod tls;
 
 pub use args::Https;
+pub use barbless_inspect::endpoint::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
 pub use connections::ClientCertificates;
-
-/// A name that every serving certificate has. Commands verify this one, whatever address they dial.
-pub const SERVER_NAME: &str = "operator.barbless.internal";
-/// Annotation of the Lease: the port of the leader's server.
-pub const PORT_ANNOTATION: &str = "barbless.dev/secure-port";
-/// Annotation of the Lease: `HOST:PORT` of a leader that is dialled directly; empty for one that is not.
-pub const ADDRESS_ANNOTATION: &str = "barbless.dev/secure-address";
-/// Path at which a connection is upgraded to carry a TLS connection of its own, see decision 17.
-pub const TUNNEL_PATH: &str = "/tunnel";
-/// The `Upgrade` header of such a request.
-pub const TUNNEL_PROTOCOL: &str = "barbless-tls";
 
 /// A server that has its port and a certificate.
 pub struct Server {

@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
+use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::{AutoGrant, KnownApprovals, PermissionSink, Registrar, Services};
 
-use crate::catalog::Catalogue;
 use crate::config::Config;
 use crate::fleet::Fleet;
 use crate::modules::Modules;
+
+pub use barbless_inspect::endpoint::LEASE;
 
 /// What all parts of an operator work with, in every replica.
 #[derive(Debug)]
@@ -78,9 +80,3 @@ impl Shared {
         self.fleet.is_synced()
     }
 }
-
-/// Name of the Lease, in the namespace of the operator.
-pub const LEASE: &str = "barbless";
-
-/// The namespace in which commands look for the operator by default.
-pub const DEFAULT_NAMESPACE: &str = "barbless-system";

@@ -13,8 +13,8 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::history;
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::query::bad_name;
+use barbless_inspect::errors::refusal;
+use barbless_inspect::query::bad_name;
 use barbless_template::GeneratedValues;
 use serde_json::json;
 

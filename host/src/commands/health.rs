@@ -12,8 +12,8 @@ use barbless_engine::format::MODULE;
 use barbless_engine::health::{Assessed, Assessor, Component, HealthChecks, files, summarize};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::{bundle, setup};
-use barbless_operator::inspect_api::query::Scope;
-use barbless_operator::inspect_api::status;
+use barbless_inspect::query::Scope;
+use barbless_inspect::status;
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::inspect_api::errors::refusal;
+use barbless_inspect::errors::refusal;
 use serde_json::Value;
 
 use self::application::Draft;

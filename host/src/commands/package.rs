@@ -3,6 +3,12 @@
 use std::fs;
 use std::path::Path;
 
+use barbless_catalog::image::{Image, Part, digest};
+use barbless_catalog::layout::{Layout, unwritable};
+use barbless_catalog::pull::by_tag;
+use barbless_catalog::push::{self, Bundle};
+use barbless_catalog::registry::{NOT_FOUND, Registry};
+use barbless_catalog::{scan, signature};
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
 use barbless_domain::event::Failure;
@@ -11,12 +17,6 @@ use barbless_domain::package::{Package, PackageSource, PackageType};
 use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report, failure_of};
-use barbless_operator::catalog::image::{Image, Part, digest};
-use barbless_operator::catalog::layout::{Layout, unwritable};
-use barbless_operator::catalog::pull::by_tag;
-use barbless_operator::catalog::push::{self, Bundle};
-use barbless_operator::catalog::registry::{NOT_FOUND, Registry};
-use barbless_operator::catalog::{scan, signature};
 use barbless_template::{Files, Input, check_values};
 
 use crate::cli::package::{Command, Login, Pull, Push};

@@ -12,8 +12,8 @@ use barbless_engine::documents::{List, LogEntry, Redacted, Run, RunSummary, pars
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::{Archive, RunsError, shown};
 use barbless_engine::{format, process};
-use barbless_operator::inspect_api::query::Options;
-use barbless_operator::inspect_api::runs::{details, is_selected, keep_tail, log_entries, some_of, summary};
+use barbless_inspect::query::Options;
+use barbless_inspect::runs::{details, is_selected, keep_tail, log_entries, some_of, summary};
 use serde_json::{Value, json};
 
 use crate::cli::{Listing, Logs, Runs, Selection};

@@ -5,12 +5,12 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use barbless_catalog::image::DOCUMENT_BYTES;
+use barbless_catalog::layout::read_file;
 use barbless_domain::catalogue::repository::{Access, Credentials};
 use barbless_domain::reason::Code;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
-use barbless_operator::catalog::image::DOCUMENT_BYTES;
-use barbless_operator::catalog::layout::read_file;
 use serde_json::Value;
 
 /// The text of `--ca-file`; empty without one.

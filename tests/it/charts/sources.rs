@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect};
+use barbless_catalog::image::{Image, Part, Store as _, digest};
+use barbless_catalog::registry::Registry;
+use barbless_catalog::{pull, signature};
 use barbless_domain::catalogue::repository::Access;
 use barbless_domain::catalogue::selection::Wanted;
 use barbless_domain::package::PackageSource;
-use barbless_operator::catalog::image::{Image, Part, Store as _, digest};
-use barbless_operator::catalog::registry::Registry;
-use barbless_operator::catalog::{pull, signature};
 use serde_json::json;
 
 use super::{chart, write};
@@ -156,7 +156,7 @@ async fn the_build_command_of_a_downloaded_bundle_is_not_run() {
         .with("Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}")
         .with("hooks/custom/barbless-build.yaml", &build);
     let id = barbless_domain::catalogue::VersionId::new(None, "web", "1.0.0").unwrap();
-    let layout = barbless_operator::catalog::layout::Layout(home.0.path().join("layout"));
+    let layout = barbless_catalog::layout::Layout(home.0.path().join("layout"));
     layout.add(&id, &Image::of(&files).unwrap(), &[]).unwrap();
     put_bundle(&server, &home, "packages/web", "v1.0.0");
     home.expect(&format!("permissions oci://{}/packages/web:1.0.0 --plain-http", server.host), 0, "permissions:").await;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use barbless_catalog::offers::OfferWatch;
 use barbless_cluster::{Error, EventType, SeenApplication};
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Desired;
@@ -22,7 +23,6 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::catalog::offers::OfferWatch;
 use crate::shared::Shared;
 
 const RETRY: Duration = Duration::from_secs(5);

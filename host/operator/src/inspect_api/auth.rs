@@ -6,10 +6,11 @@ use axum::http::{HeaderMap, header};
 use barbless_cluster::{Access, Cluster, User};
 use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
+use barbless_inspect::leader;
+use barbless_inspect::query::{Query, View};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 
-use super::query::{Query, View};
 use crate::server::tls;
 use crate::shared::Shared;
 
@@ -52,8 +53,8 @@ pub(super) async fn admit(
     }
     if query.view == View::History && query.options.revision.is_some() {
         // A diff shows the contents of release records, which the operator reads with its own permissions.
-        super::routing::check(shared, query)?;
-        for id in super::leader::ids(shared, &query.scope)? {
+        super::ownership::check(shared, query)?;
+        for id in leader::ids(shared, &query.scope)? {
             let records = Access { verb: "list", resource: "secrets", namespace: id.namespace(), ..Access::default() };
             require(cluster, &user, records).await?;
         }

@@ -1,38 +1,16 @@
-//! What the inspect API needs of a process that reconciles: an operator, or `barbless dev`.
+//! The state of the operator, as the inspect API reads it.
 
 use std::path::Path;
 
+use barbless_domain::converge::Scheduler;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::{Handle, Services};
+use barbless_inspect::replica::Replica;
 
 use crate::modules::Modules;
 use crate::shared::Shared;
-
-pub trait Replica: Send + Sync {
-    fn services(&self) -> &Services;
-
-    /// Where the inputs of runs are stored.
-    fn data_dir(&self) -> Option<&Path>;
-
-    /// Without modules.
-    fn applications(&self) -> Vec<ApplicationId>;
-
-    fn application(&self, id: &ApplicationId) -> Option<Handle>;
-
-    fn modules(&self) -> Option<&Modules> {
-        None
-    }
-
-    fn held_shards(&self) -> Vec<Shard> {
-        vec![Shard::ALL]
-    }
-
-    fn platform(&self) -> Platform {
-        self.services().platform.borrow().clone()
-    }
-}
 
 impl Replica for Shared {
     fn services(&self) -> &Services {
@@ -51,8 +29,18 @@ impl Replica for Shared {
         self.fleet.get(id)
     }
 
-    fn modules(&self) -> Option<&Modules> {
-        Self::modules(self)
+    fn module_ids(&self) -> Vec<ApplicationId> {
+        self.modules().map(Modules::all_ids).unwrap_or_default()
+    }
+
+    fn module(&self, name: &str) -> Option<Handle> {
+        self.modules()?.get(name)
+    }
+
+    fn read_scheduler(&self, read: &mut dyn FnMut(&Scheduler)) {
+        if let Some(modules) = self.modules() {
+            modules.scheduler(read);
+        }
     }
 
     fn held_shards(&self) -> Vec<Shard> {

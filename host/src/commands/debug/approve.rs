@@ -7,9 +7,9 @@ use barbless_domain::reason::Code;
 use barbless_engine::documents::{DeletionReview, PermissionReview};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::query::Scope;
-use barbless_operator::inspect_api::status;
+use barbless_inspect::errors::refusal;
+use barbless_inspect::query::Scope;
+use barbless_inspect::status;
 use serde::Serialize;
 use serde_json::Value;
 

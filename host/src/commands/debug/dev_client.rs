@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{Request, header};
 use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
-use barbless_operator::inspect_api::query::Query;
+use barbless_inspect::query::Query;
 use secrecy::ExposeSecret as _;
 use serde_json::Value;
 use tokio::net::TcpStream;

@@ -9,9 +9,9 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::query::Scope;
-use barbless_operator::inspect_api::status::STANDALONE_RELEASE;
+use barbless_inspect::errors::refusal;
+use barbless_inspect::query::Scope;
+use barbless_inspect::status::STANDALONE_RELEASE;
 use serde_json::{Value, json};
 
 use crate::commands::install::release::{identity, skeleton};

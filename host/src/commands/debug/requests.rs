@@ -6,9 +6,9 @@ use std::time::Duration;
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::documents::AnnotationChange;
 use barbless_engine::report::Report;
-use barbless_operator::inspect_api::errors::{not_found, refusal};
-use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
-use barbless_operator::inspect_api::{leader, status};
+use barbless_inspect::errors::{not_found, refusal};
+use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_inspect::{leader, status};
 use serde::Deserialize;
 
 use super::Session;

@@ -9,10 +9,10 @@ use barbless_domain::request::{ROLLBACK_TO, Requests};
 use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult, Status, convert};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::leader::NO_SUCH_HOOK;
-use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
-use barbless_operator::inspect_api::status;
+use barbless_inspect::errors::refusal;
+use barbless_inspect::leader::NO_SUCH_HOOK;
+use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_inspect::status;
 
 use super::session::Session;
 use super::{print, text};

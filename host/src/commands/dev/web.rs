@@ -9,7 +9,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_engine::report::Report;
-use barbless_operator::inspect_api::replica::Replica;
+use barbless_inspect::replica::Replica;
 use tokio::sync::watch;
 
 use crate::cli::Dev;

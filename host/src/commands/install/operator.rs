@@ -15,7 +15,7 @@ use barbless_domain::request::RETRY;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_operator::inspect_api::status::Operator;
+use barbless_inspect::status::Operator;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -12,7 +12,7 @@ use axum::{Json, Router};
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::inspect_api::query::{Options, Query, Scope, View, encode_error};
+use barbless_inspect::query::{Options, Query, Scope, View, encode_error};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;

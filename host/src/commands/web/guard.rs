@@ -11,7 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
-use barbless_operator::inspect_api::query::encode_error;
+use barbless_inspect::query::encode_error;
 use sha2::{Digest as _, Sha256};
 
 const HEADERS: [(&str, &str); 6] = [

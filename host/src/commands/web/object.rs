@@ -9,8 +9,8 @@ use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::revisions::recorded_secrets;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::status;
+use barbless_inspect::errors::refusal;
+use barbless_inspect::status;
 use serde::Deserialize;
 use serde_json::Value;
 

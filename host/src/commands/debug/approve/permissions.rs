@@ -9,8 +9,8 @@ use barbless_domain::reason::Code;
 use barbless_engine::documents::{PermissionChanges, PermissionReview, ReviewedPlan, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Report, printable};
-use barbless_operator::inspect_api::errors::refusal;
-use barbless_operator::inspect_api::query::{Options, Query, Scope, View};
+use barbless_inspect::errors::refusal;
+use barbless_inspect::query::{Options, Query, Scope, View};
 use serde_json::Value;
 
 use crate::commands::debug::session::Session;

@@ -24,14 +24,15 @@ impl Reflectors {
 }
 
 /// The offers of one package of one repository.
-pub(crate) struct OfferWatch {
+pub struct OfferWatch {
     all: Reflectors,
     repository: String,
     package: String,
 }
 
 impl Catalogue {
-    pub(crate) fn offers(&self, repository: &str, package: &str) -> OfferWatch {
+    #[doc(hidden)]
+    pub fn offers(&self, repository: &str, package: &str) -> OfferWatch {
         let all = self.0.offers.get_or_init(|| Reflectors::start(&self.0.cluster)).clone();
         OfferWatch { all, repository: repository.to_owned(), package: package.to_owned() }
     }
@@ -39,7 +40,7 @@ impl Catalogue {
 
 impl OfferWatch {
     /// `None` until the catalog is listed.
-    pub(crate) fn current(&mut self) -> Option<Offers> {
+    pub fn current(&mut self) -> Option<Offers> {
         let versions =
             self.all.versions.select(|it| it.id.repository() == self.repository && it.id.package() == self.package);
         let repository = self.all.repositories.select(|it| it.meta.name == self.repository)?.pop();
@@ -50,7 +51,7 @@ impl OfferWatch {
     }
 
     /// Waits until they may have changed. Cancel safe.
-    pub(crate) async fn changed(&mut self) {
+    pub async fn changed(&mut self) {
         tokio::select! {
             () = self.all.versions.changed() => {}
             () = self.all.repositories.changed() => {}

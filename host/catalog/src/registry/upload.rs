@@ -5,14 +5,14 @@ use barbless_domain::reason::Code;
 use reqwest::{Method, Response, Url, header};
 
 use super::{Registry, Request, SILENCE, odd, shown, text};
-use crate::catalog::image::{Image, digest};
+use crate::image::{Image, digest};
 
 /// The slowest upload that is waited for.
 const BYTES_PER_SECOND_MIN: u64 = 8 * 1024;
 
 impl Registry {
     /// `name` is a tag or a digest.
-    pub(in crate::catalog) async fn upload(&self, path: &str, name: &str, image: &Image) -> Result<(), Failure> {
+    pub(crate) async fn upload(&self, path: &str, name: &str, image: &Image) -> Result<(), Failure> {
         for blob in &image.blobs {
             let digest = digest(blob);
             let url = self.url(path, &format!("blobs/{digest}"));

@@ -11,8 +11,8 @@ use reqwest::{Response, Url};
 use tokio::sync::mpsc;
 
 use super::{Login, NOT_FOUND, Registry, Request, body, next_chunk, patience, shown, successful, within};
-use crate::catalog::image::{IMAGE_BYTES, digest};
-use crate::catalog::pull;
+use crate::image::{IMAGE_BYTES, digest};
+use crate::pull;
 
 /// Bytes of an index. It is never in memory as a whole.
 const INDEX_BYTES: u64 = 128 * 1024 * 1024;

@@ -15,11 +15,11 @@ use sigstore_verify::trust_root::TrustedRoot;
 use sigstore_verify::types::{Bundle, DerPublicKey, Sha256Hash, SignatureBytes};
 
 use super::{BUNDLE_TYPE, Found, SIMPLE_SIGNING_TYPE, crypto, find};
-use crate::catalog::image::{Store, hex_of};
+use crate::image::{Store, hex_of};
 
 const IN_TOTO_TYPE: &str = "application/vnd.in-toto+json";
 
-pub(in crate::catalog) struct Verifier {
+pub(crate) struct Verifier {
     verification: Verification,
     /// Each key with its index in the spec, once for each hash that cosign uses with it.
     keys: Vec<(usize, VerificationKey)>,
@@ -49,7 +49,7 @@ fn keys_of(pem: &str) -> Result<Vec<VerificationKey>, Box<dyn std::error::Error>
 }
 
 impl Verifier {
-    pub(in crate::catalog) fn new(verification: &Verification) -> Result<Self, Failure> {
+    pub(crate) fn new(verification: &Verification) -> Result<Self, Failure> {
         crypto::install();
         let mut keys = Vec::new();
         let entries = verification.public_keys.iter().enumerate();
@@ -74,7 +74,7 @@ impl Verifier {
     }
 
     /// Says who signed the manifest with this digest.
-    pub(in crate::catalog) async fn verify(
+    pub(crate) async fn verify(
         self: std::sync::Arc<Self>,
         store: &impl Store,
         path: &str,

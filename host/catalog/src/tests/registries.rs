@@ -11,9 +11,9 @@ use reqwest::dns::Resolve as _;
 use serde_json::{Value, json};
 
 use super::source;
-use crate::catalog::image::{Image, Part, Store as _, descriptor, digest};
-use crate::catalog::reach::Reach;
-use crate::catalog::registry::Registry;
+use crate::image::{Image, Part, Store as _, descriptor, digest};
+use crate::reach::Reach;
+use crate::registry::Registry;
 
 /// Answers by URI and authorization; gives its address.
 async fn serve(answer: impl Fn(&str, &str) -> Response + Clone + Send + Sync + 'static) -> String {

@@ -1,14 +1,14 @@
 //! What is asked, and how questions and errors look on the wire.
 
-use axum::http::{StatusCode, Uri};
 use barbless_domain::identity::{ApplicationId, BadName, dns_label};
 use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
+use http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// Every path of the inspect API begins with it.
-pub(super) const ROOT: &str = "/api/v1";
+pub const ROOT: &str = "/api/v1";
 /// Bytes of one answer: twice the largest ring of run records.
 pub const ANSWER_BYTES: usize = 64 * 1024 * 1024;
 
@@ -142,7 +142,7 @@ impl Scope {
     }
 
     /// The name, if it is about one.
-    pub(super) fn name(&self) -> Option<&str> {
+    pub fn name(&self) -> Option<&str> {
         match self {
             Self::All | Self::Namespace(_) | Self::Modules => None,
             Self::One(id) => Some(id.name()),

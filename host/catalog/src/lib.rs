@@ -3,6 +3,9 @@
 //! Every replica can fetch. The leader also scans repositories, and keeps ApplicationPackageVersions and
 //! ApplicationPackages up to date ([`Catalogue::run`]). A fetch never waits for a scan; if there has been one, it asks for
 //! the digest that the scan found, not for the tag.
+//!
+//! This crate is internal: only the items that the `barbless` crate re-exports are stable.
+#![forbid(unsafe_code)]
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -43,7 +46,7 @@ pub mod image;
 pub mod layout;
 mod memory;
 mod oci;
-pub(crate) mod offers;
+pub mod offers;
 pub mod pull;
 pub mod push;
 mod reach;
@@ -229,18 +232,16 @@ impl Catalogue {
     }
 
     /// The files of a module, and the digest of their image. Modules are not in the catalog, so the caller keeps the pin.
-    pub(crate) async fn fetch_module(
-        &self,
-        id: &VersionId,
-        pin: Option<&str>,
-    ) -> Result<(PackageSource, String), Failure> {
+    #[doc(hidden)]
+    pub async fn fetch_module(&self, id: &VersionId, pin: Option<&str>) -> Result<(PackageSource, String), Failure> {
         let remote = self.remote_of(id).await?;
         let ((source, _), digest) = remote.download(id, pin, self.0.disk.as_ref()).boxed().await?;
         Ok((source, digest))
     }
 
     /// Checks a version of a module against the signatures that its repository requires now.
-    pub(crate) async fn verify_module(&self, id: &VersionId) -> Result<(), Failure> {
+    #[doc(hidden)]
+    pub async fn verify_module(&self, id: &VersionId) -> Result<(), Failure> {
         if self.remote_of(id).await?.repository.verification.is_none() {
             return Ok(());
         }
@@ -395,7 +396,7 @@ fn about(id: &VersionId, failure: Failure) -> Failure {
 }
 
 /// A failure of the API server, as one that passes.
-pub(crate) fn api_failure(error: &barbless_cluster::Error) -> Failure {
+pub fn api_failure(error: &barbless_cluster::Error) -> Failure {
     Failure { retry_after_ms: Some(RETRY_MS), ..Failure::new(error.reason(), error.chain()) }
 }
 

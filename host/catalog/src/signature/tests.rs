@@ -9,8 +9,8 @@ use rcgen::{KeyPair, SigningKey as _};
 use serde_json::json;
 
 use super::*;
-use crate::catalog::image::{descriptor, digest};
-use crate::catalog::registry::NOT_FOUND;
+use crate::image::{descriptor, digest};
+use crate::registry::NOT_FOUND;
 
 const IMAGE: &str = "sha256:c811d58de79c92f03214e63aa339484e488d694ae8a6283b5f3f17a9faf50172";
 const KEYLESS: &str = include_str!("data/kubewarden-controller.sigstore.json");

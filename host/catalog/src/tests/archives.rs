@@ -3,7 +3,7 @@
 use barbless_domain::package::PackageSource;
 use tar::EntryType::{self, Char, Directory, Fifo, GNULongName, Link, Regular, Symlink, XHeader};
 
-use crate::catalog::archive::{pack, unpack, unpack_chart, unpack_within};
+use crate::archive::{pack, unpack, unpack_chart, unpack_within};
 
 /// Past the checks that the tar library makes when it writes.
 fn header(kind: EntryType, path: &[u8], mode: u32, size: u64) -> Vec<u8> {
@@ -103,7 +103,7 @@ fn a_chart_archive_that_is_replaced_is_listed_with_its_new_version() {
         let archive = pack(&PackageSource::new().with("web/Chart.yaml", &about)).unwrap().0;
         std::fs::write(folder.path().join("web.tgz"), archive).unwrap();
         for _ in 0..2 {
-            let listing = crate::catalog::folders::Listing::of(&[folder.path().to_owned()], None);
+            let listing = crate::folders::Listing::of(&[folder.path().to_owned()], None);
             assert_eq!(Vec::from_iter(listing.versions.into_keys()), [super::id("web", version)]);
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::converge::{ModuleView, Scheduler};
+use barbless_domain::converge::ModuleView;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
@@ -161,8 +161,8 @@ fn redact(documents: impl IntoIterator<Item: Serialize>, secrets: &Secrets) -> V
     documents.into_iter().map(|it| (None, Redacted::new(&it, secrets))).collect()
 }
 
-pub(super) fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
-    let mut modules = replica.modules().into_iter().flat_map(crate::modules::Modules::all_ids);
+pub fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<ApplicationId>, Report> {
+    let mut modules = replica.module_ids().into_iter();
     Ok(match scope {
         Scope::One(id) => vec![id.clone()],
         Scope::All | Scope::Namespace(_) => {
@@ -175,7 +175,7 @@ pub(super) fn ids(replica: &dyn Replica, scope: &Scope) -> Result<Vec<Applicatio
 }
 
 fn handle(replica: &dyn Replica, id: &ApplicationId) -> Option<Handle> {
-    if id.is_module() { replica.modules()?.get(id.name()) } else { replica.application(id) }
+    if id.is_module() { replica.module(id.name()) } else { replica.application(id) }
 }
 
 /// Refuses a hook that none of them has, or has a run of. Nothing can be said while no package is loaded.
@@ -194,8 +194,8 @@ fn confirm_hook(replica: &dyn Replica, ids: &[ApplicationId], hook: &str) -> Res
 
 /// `main` and the parallel queues. Their errors can quote the secrets of any module.
 fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: bool) -> Vec<Item> {
-    let queues = replica.modules().and_then(|modules| modules.scheduler(|it| it.queue_views(reconciler::now())));
-    let mut queues = queues.unwrap_or_default();
+    let mut queues = Vec::new();
+    replica.read_scheduler(&mut |scheduler| queues = scheduler.queue_views(reconciler::now()));
     let mut errors: Vec<_> =
         queues.iter_mut().flat_map(|it| &mut it.tasks).filter_map(|it| it.error.as_mut()).collect();
     if !show_secrets && !errors.is_empty() {
@@ -211,8 +211,11 @@ fn common_queues(replica: &dyn Replica, ids: &[ApplicationId], show_secrets: boo
 
 /// Where each module stands in the converge.
 fn standings(replica: &dyn Replica, query: &Query) -> Vec<ModuleView> {
-    let modules = replica.modules().filter(|_| query.view == View::Scheduler && query.scope.has_modules());
-    modules.and_then(|it| it.scheduler(Scheduler::module_views)).unwrap_or_default()
+    let mut standings = Vec::new();
+    if query.view == View::Scheduler && query.scope.has_modules() {
+        replica.read_scheduler(&mut |scheduler| standings = scheduler.module_views());
+    }
+    standings
 }
 
 /// The scheduler also knows the modules whose package is not loaded.

@@ -39,7 +39,7 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -
         diagnosis.notes.extend(edits_of(&tree.changes, kind, name).map(|it| format!("{kind}/{name}: {it}")));
     }
     for Suggestion { command, .. } in &mut diagnosis.next {
-        if command.starts_with("barbless") && reader.operator_namespace != crate::shared::DEFAULT_NAMESPACE {
+        if command.starts_with("barbless") && reader.operator_namespace != crate::endpoint::DEFAULT_NAMESPACE {
             command.push_str(&format!(" --operator-namespace {}", quoted(reader.operator_namespace)));
         }
         command.push_str(reader.flags);

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::errors::{not_found, refusal};
 use super::query::{Query, Scope, View, bad_name};
 use super::{routing, tree, why};
-use crate::shared::LEASE;
+use crate::endpoint::LEASE;
 
 /// Longest wait for the renewal of a Lease that looks expired.
 const SECOND_LOOK: Duration = Duration::from_secs(5);

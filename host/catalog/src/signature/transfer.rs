@@ -5,12 +5,12 @@ use barbless_engine::format::list;
 use serde_json::{Value, json};
 
 use super::{Signature, index_tag, signature_tag};
-use crate::catalog::image::{Image, Part, Store, descriptor, digest};
-use crate::catalog::oci;
-use crate::catalog::scan::or_none;
+use crate::image::{Image, Part, Store, descriptor, digest};
+use crate::oci;
+use crate::scan::or_none;
 
 /// The images to upload in this order, each with its tag or digest.
-pub(in crate::catalog) async fn uploads(
+pub(crate) async fn uploads(
     registry: &impl Store,
     path: &str,
     subject: &str,

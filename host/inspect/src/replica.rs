@@ -1,0 +1,41 @@
+//! What the inspect API needs of a process that reconciles: an operator, or `barbless dev`.
+
+use std::path::Path;
+
+use barbless_domain::converge::Scheduler;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::requirement::Platform;
+use barbless_domain::shard::Shard;
+use barbless_engine::reconciler::{Handle, Services};
+
+pub trait Replica: Send + Sync {
+    fn services(&self) -> &Services;
+
+    /// Where the inputs of runs are stored.
+    fn data_dir(&self) -> Option<&Path>;
+
+    /// Without modules.
+    fn applications(&self) -> Vec<ApplicationId>;
+
+    fn application(&self, id: &ApplicationId) -> Option<Handle>;
+
+    /// The modules in their order, and then `global`.
+    fn module_ids(&self) -> Vec<ApplicationId> {
+        Vec::new()
+    }
+
+    fn module(&self, _name: &str) -> Option<Handle> {
+        None
+    }
+
+    /// Calls `read` with the scheduler of the modules, if it runs in this process.
+    fn read_scheduler(&self, _read: &mut dyn FnMut(&Scheduler)) {}
+
+    fn held_shards(&self) -> Vec<Shard> {
+        vec![Shard::ALL]
+    }
+
+    fn platform(&self) -> Platform {
+        self.services().platform.borrow().clone()
+    }
+}
