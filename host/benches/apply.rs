@@ -6,23 +6,18 @@
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the modules are those of the tests, and not all of them is needed here")]
 
-#[path = "../../tests/it/release/chart.rs"]
-mod chart;
-#[path = "../../tests/it/release/helm.rs"]
-mod helm;
 #[path = "../../tests/it/release/load.rs"]
 mod load;
-#[path = "../../tests/it/release/site.rs"]
-mod site;
-#[path = "../../tests/it/release/tap.rs"]
-mod tap;
-#[path = "../../tests/it/target.rs"]
-mod target;
+#[path = "../../tests/it"]
+#[allow(unused_imports, reason = "it re-exports the fixtures of all tests")]
+mod it {
+    pub(crate) mod support;
+}
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use site::Site;
+use it::support::{self, TestRelease};
 
 const VERBS: [&str; 8] = ["discovery", "get", "list", "watch", "create", "apply", "patch", "delete"];
 
@@ -33,25 +28,26 @@ struct Row {
     requests: BTreeMap<String, usize>,
 }
 
-async fn measure(site: &Site, name: &'static str, work: impl Future<Output = ()>) -> Row {
-    site.tap.clear();
+async fn measure(release: &TestRelease, name: &'static str, work: impl Future<Output = ()>) -> Row {
+    release.recorder.clear();
     let begun = Instant::now();
     work.await;
     let took = begun.elapsed();
-    Row { name, took, requests: load::by_verb(&site.tap.requests()) }
+    Row { name, took, requests: load::by_verb(&release.recorder.requests()) }
 }
 
 /// Everything once, on a cluster of its own.
 async fn round() -> Vec<Row> {
-    let site = Site::new().await;
+    let release = TestRelease::new().await;
     let package = load::package();
-    let install = measure(&site, "install", async { Box::pin(site.install(&package)).await.unwrap() }).await;
-    let look = measure(&site, "reconcile, nothing changed", async {
-        assert!(!site.needs_upgrade(&package).await, "nothing changed");
+    let install = measure(&release, "install", async { Box::pin(release.install(&package)).await.unwrap() }).await;
+    let look = measure(&release, "reconcile, nothing changed", async {
+        assert!(!release.needs_upgrade(&package).await, "nothing changed");
     })
     .await;
-    let again = measure(&site, "upgrade all the same", async { Box::pin(site.upgrade(&package)).await.unwrap() }).await;
-    let remove = measure(&site, "uninstall", async { drop(Box::pin(site.uninstall()).await.unwrap()) }).await;
+    let again =
+        measure(&release, "upgrade all the same", async { Box::pin(release.upgrade(&package)).await.unwrap() }).await;
+    let remove = measure(&release, "uninstall", async { drop(Box::pin(release.uninstall()).await.unwrap()) }).await;
     vec![install, look, again, remove]
 }
 

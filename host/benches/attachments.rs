@@ -7,7 +7,7 @@
 
 #[path = "operator/applications.rs"]
 mod applications;
-#[path = "../../tests/it/envtest.rs"]
+#[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 #[path = "operator/process.rs"]
 mod process;

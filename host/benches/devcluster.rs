@@ -6,9 +6,9 @@
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the module is that of the tests, and not all of it is needed here")]
 
-#[path = "../../tests/it/envtest/bare.rs"]
+#[path = "../../tests/it/support/envtest/bare.rs"]
 mod bare;
-#[path = "../../tests/it/envtest.rs"]
+#[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 
 use std::io::{BufRead as _, BufReader};

@@ -8,10 +8,11 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the module is that of the tests, and not all of it is needed here")]
 
-#[path = "../../tests/it/target.rs"]
-mod target;
-#[path = "../../tests/it/world.rs"]
-mod world;
+#[path = "../../tests/it"]
+#[allow(unused_imports, reason = "it re-exports the fixtures of all tests")]
+mod it {
+    pub(crate) mod support;
+}
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -27,11 +28,11 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::run::SnapshotState;
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
 use futures::StreamExt as _;
+use it::support::{TestEngine, component, nothing, package};
 use kube::api::{Api, DynamicObject, Patch, PatchParams, PostParams};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 use tokio::sync::broadcast::error::RecvError;
-use world::{World, component, nothing, package};
 
 const BINDING: &str = "configVersion: v1\nkubernetes:\n- name: numbers\n  apiVersion: v1\n  kind: ConfigMap\n  \
                        labelSelector: {matchLabels: {bench: events}}\n  keepFullObjectsInMemory: false\n  \
@@ -97,7 +98,7 @@ fn children_ms() -> u64 {
 
 /// Objects, and the moments at which each was changed and nobody has noticed yet.
 struct Load {
-    world: World,
+    engine: TestEngine,
     objects: usize,
     changed: Mutex<HashMap<String, Vec<u64>>>,
     last: Mutex<HashMap<usize, u64>>,
@@ -105,7 +106,7 @@ struct Load {
 
 impl Load {
     async fn new(objects: usize) -> Arc<Self> {
-        let load = Self { world: World::new().await, objects, changed: Mutex::default(), last: Mutex::default() };
+        let load = Self { engine: TestEngine::new().await, objects, changed: Mutex::default(), last: Mutex::default() };
         let load = Arc::new(load);
         let api = load.api();
         futures::stream::iter(0..objects)
@@ -127,7 +128,7 @@ impl Load {
 
     fn api(&self) -> Api<DynamicObject> {
         let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "ConfigMap"));
-        Api::namespaced_with(self.world.cluster.client().clone(), "default", &kind)
+        Api::namespaced_with(self.engine.cluster.client().clone(), "default", &kind)
     }
 
     /// Changes objects at a rate; says how many a second it managed.
@@ -209,16 +210,16 @@ async fn component_row(load: &Arc<Load>, rate: usize, seconds: usize) -> String 
     source = source.with("package.yaml", &(manifest + permissions)).with("hooks/bindings/sums.yaml", BINDING);
     source.insert("hooks/scripted.wasm", component("tests/guests/scripted.wasm")).unwrap();
     // Compiling is no part of what is kept.
-    let warm = load.world.install("warm", source.clone(), nothing()).await;
+    let warm = load.engine.install("warm", source.clone(), nothing()).await;
     warm.ready().await;
     warm.delete().await;
     drop(warm);
     tokio::time::sleep(Duration::from_secs(2)).await;
     let before = resident_kib();
-    let app = load.world.install("events", source, nothing()).await;
+    let app = load.engine.install("events", source, nothing()).await;
     app.ready().await;
     let resident = resident_kib().saturating_sub(before);
-    let mut notices = load.world.services.notices.subscribe();
+    let mut notices = load.engine.services.notices.subscribe();
     let reader = tokio::spawn({
         let load = Arc::clone(load);
         async move {
@@ -283,7 +284,7 @@ async fn process_row(load: &Arc<Load>, command: &'static [&'static str; 3], rate
     let folder = tempfile::tempdir().unwrap();
     let before = resident_kib();
     let mut store = SnapshotStore::new(&binding);
-    let mut events = load.world.cluster.observe(spec).boxed();
+    let mut events = load.engine.cluster.observe(spec).boxed();
     let mut list = Vec::new();
     loop {
         match events.next().await.unwrap() {

@@ -5,7 +5,7 @@
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the modules are shared, and not all of them is needed here")]
 
-#[path = "../../tests/it/envtest.rs"]
+#[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 #[path = "peers/events.rs"]
 mod events;

@@ -9,10 +9,10 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a check talks to people")]
 #![allow(dead_code, reason = "the control plane is that of the tests, and not all of it is needed here")]
 
-#[path = "../it/envtest/bare.rs"]
+#[path = "../it/support/envtest/bare.rs"]
 mod bare;
 mod cascade;
-#[path = "../it/envtest.rs"]
+#[path = "../it/support/envtest.rs"]
 mod envtest;
 mod generate;
 mod objects;

@@ -5,7 +5,7 @@ use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::world::{World, component, nothing, package};
+use crate::support::{TestEngine, component, nothing, package};
 
 const SETTINGS: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
 const VALUES: &str = "x-extend:\n  schema: settings.yaml\ntype: object\n";
@@ -88,8 +88,8 @@ fn cases() -> Vec<Case> {
 async fn each_defect_is_told_with_place_reason_and_code_and_nothing_is_written() {
     let mut wrong = Vec::new();
     for case in cases() {
-        let world = World::new().await;
-        let app = world.install("bad", case.source, case.settings).await;
+        let engine = TestEngine::new().await;
+        let app = engine.install("bad", case.source, case.settings).await;
         let failure = app.failure().await;
         if failure.reason != case.reason || !case.says.iter().all(|word| failure.message.contains(word)) {
             wrong.push(format!(
@@ -108,11 +108,11 @@ async fn each_defect_is_told_with_place_reason_and_code_and_nothing_is_written()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_that_is_not_granted_is_not_linked() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let mut grant = Grant::with(Vec::new());
     grant.interfaces.remove(&Interface::Values);
     let source = with_component(component("examples/minimal/hooks/minimal-hooks.wasm"));
-    let app = world.install_with("bad", source, nothing(), Grants::Fixed(grant)).await;
+    let app = engine.install_with("bad", source, nothing(), Grants::Fixed(grant)).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "InterfaceNotGranted", "{failure:?}");
     assert!(failure.message.contains("values"), "{failure:?}");

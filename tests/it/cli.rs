@@ -1,24 +1,8 @@
 //! The program itself: streams, formats and exit codes.
 
-use std::process::{Command, Output};
-
 use serde_json::Value;
 
-use crate::world::root;
-
-/// Runs the program in the folder of the repository.
-pub(crate) fn barbless(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_barbless"))
-        .args(arguments)
-        .current_dir(root())
-        .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .unwrap()
-}
-
-pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
+use crate::support::{barbless, barbless_command, root, text};
 
 #[test]
 fn the_minimal_package_lives_its_life_in_one_process() {
@@ -154,7 +138,7 @@ fn a_devcluster_says_where_it_is_serves_and_ends_when_it_is_told_to() {
 
     let folder = tempfile::tempdir().unwrap();
     let kubeconfig = folder.path().join("kubeconfig");
-    let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_barbless"))
+    let mut child = barbless_command()
         .args(["devcluster", "--port", "0", "--kubeconfig", kubeconfig.to_str().unwrap()])
         .stdout(std::process::Stdio::piped())
         .spawn()

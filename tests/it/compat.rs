@@ -12,19 +12,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator, Shared};
-use barbless::report::Report;
+use barbless::operator::{Config, Operator};
 use barbless_cluster::Cluster;
 use barbless_devcluster::DevCluster;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use clap::Parser as _;
 use serde_json::{Value, json};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::AbortOnDropHandle;
 
-use crate::cli::{barbless, text};
-use crate::operator::{condition, eventually};
-use crate::world::{root, sandbox};
+use crate::support::{TestOperator, barbless, condition, eventually, root, sandbox, text};
 
 /// A folder of `tests/compat`.
 #[derive(Clone, Copy)]
@@ -126,7 +121,7 @@ impl RecordedCluster {
     }
 
     /// Waits until the Application satisfies a condition.
-    async fn until(&self, what: &str, holds: impl Fn(&Value) -> bool) {
+    async fn wait_for_application(&self, what: &str, holds: impl Fn(&Value) -> bool) {
         eventually(what, async || {
             let object = self.get("deckhouse.io/v1alpha1", "Application", "demo").await;
             holds(&object).then_some(()).ok_or(object["status"].to_string())
@@ -135,7 +130,7 @@ impl RecordedCluster {
     }
 
     /// Starts the current operator with the recorded configuration and OCI layout.
-    async fn operator(&self, flags: &[&str]) -> RunningOperator {
+    async fn operator(&self, flags: &[&str]) -> TestOperator {
         let config = self.release.fixture("operator.yaml").display().to_string();
         let packages = self.state.path("packages");
         let command = ["barbless", "operator", "--install-crds", "--lease-duration=10m"];
@@ -144,30 +139,15 @@ impl RecordedCluster {
         let config = Config::new(&arguments, self.release.operator_namespace).unwrap();
         let client = barbless::app::client_of(&self.server);
         let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
-        let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
-        let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
-        RunningOperator { shared, shutdown, task }
+        TestOperator::spawn(operator)
     }
 
     /// Changes a setting and waits until it is applied.
     async fn set_word(&self, word: &str) {
         self.api.patch_application(&application(), &json!({"settings": {"word": word}})).await.unwrap();
-        self.until("the new setting", |object| {
+        self.wait_for_application("the new setting", |object| {
             object["status"]["lastAppliedConfiguration"]["word"] == word && condition(object, "Ready") == "True/Ready"
         })
         .await;
-    }
-}
-
-struct RunningOperator {
-    shared: Arc<Shared>,
-    shutdown: CancellationToken,
-    task: AbortOnDropHandle<Result<(), Report>>,
-}
-
-impl RunningOperator {
-    async fn stop(self) {
-        self.shutdown.cancel();
-        self.task.await.unwrap().unwrap();
     }
 }

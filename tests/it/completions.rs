@@ -1,6 +1,6 @@
 //! `barbless completions`
 
-use std::process::Command;
+use crate::support::isolated_command;
 
 #[test]
 fn bash_completes_commands_and_their_flags() {
@@ -9,7 +9,7 @@ fn bash_completes_commands_and_their_flags() {
             "source <(\"$0\" completions bash); COMP_WORDS=(barbless {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              _barbless barbless \"${{COMP_WORDS[-1]}}\" \"${{COMP_WORDS[-2]}}\"; echo \"${{COMPREPLY[*]}}\""
         );
-        let output = Command::new("bash").args(["-c", &script, env!("CARGO_BIN_EXE_barbless")]).output().unwrap();
+        let output = isolated_command("bash").args(["-c", &script, env!("CARGO_BIN_EXE_barbless")]).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
     assert_eq!(complete("perm"), "permissions\n");

@@ -15,7 +15,7 @@ use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use serde_json::{Value, json};
 
-use crate::cli::text;
+use crate::support::{async_barbless_command, text};
 
 /// The method, target and authorization of each request.
 type Heard = Arc<Mutex<Vec<String>>>;
@@ -36,7 +36,7 @@ async fn recorder() -> (String, Heard) {
 
 /// Returns standard error.
 async fn run(folder: &Path, line: &str, variables: &[(&str, &str)]) -> String {
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    let mut command = async_barbless_command();
     command.args(line.split(' ')).current_dir(folder).env_clear().env("HOME", folder).envs(variables.iter().copied());
     text(&command.output().await.unwrap().stderr)
 }

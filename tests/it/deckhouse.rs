@@ -6,9 +6,8 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::cli::{barbless, text};
 use crate::modules::commands::folder;
-use crate::operator::{Stage, condition, plain};
+use crate::support::{OperatorEnv, barbless, condition, plain, text};
 
 const APPLICATION: [(&str, &str); 4] = [
     (
@@ -105,14 +104,14 @@ fn a_module_checkout_installs_with_its_links_and_documented_crds() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ignored_hooks_of_a_built_package_and_ignored_fields_are_conditions() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", "").with("hooks/batchhooks", "\x7fELF"));
-    std::fs::rename(stage.path("packages/shop/1.0.0"), stage.path("source")).unwrap();
-    assert_run(stage.folder.path(), "package build @/source -o @/packages/layout", 0, &["hooks/batchhooks"]);
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.change("web", json!({"settingsVersion": 1})).await;
-    let web = stage.ready("web").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", "").with("hooks/batchhooks", "\x7fELF"));
+    std::fs::rename(env.path("packages/shop/1.0.0"), env.path("source")).unwrap();
+    assert_run(env.folder.path(), "package build @/source -o @/packages/layout", 0, &["hooks/batchhooks"]);
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.change("web", json!({"settingsVersion": 1})).await;
+    let web = env.ready("web").await;
     assert_eq!(condition(&web, "HooksIgnored"), "True/NotWebAssembly");
     assert!(web["status"]["conditions"].to_string().contains("hooks/batchhooks"), "{web}");
     assert_eq!(condition(&web, "RequestsAccepted"), "False/FieldHasNoEffect");

@@ -5,9 +5,8 @@ use std::path::Path;
 use barbless::runs::RunLog;
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
 use crate::runs::{beat, example, written};
-use crate::world::{World, component, root};
+use crate::support::{TestEngine, barbless, component, root, text};
 
 /// A copy of the minimal package without the sources of its hook, with these cases.
 fn package(folder: &Path, cases: &str) -> String {
@@ -143,14 +142,14 @@ async fn a_run_becomes_a_case_that_passes() {
     std::fs::create_dir(&data).unwrap();
     let hooks = ["credentials", "feeds", "endpoint", "heartbeat", "startup"];
     let runs = {
-        let world = World::with_runs(RunLog::open(&data).unwrap()).await;
+        let engine = TestEngine::with_runs(RunLog::open(&data).unwrap()).await;
         let map = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": "news", "labels": {"miniflux.example.com/feeds": "true"}},
             "data": {"one": "https://feeds.example.com/1.xml", "other": "no \"address\": \n# x\n"},
         });
-        world.cluster.apply_object("a-user", world.namespace(), &map).await.unwrap();
-        let app = example(&world, "miniflux", json!({})).await;
+        engine.cluster.apply_object("a-user", engine.namespace(), &map).await.unwrap();
+        let app = example(&engine, "miniflux", json!({})).await;
         beat(&app).await;
         let records = app.records();
         written(&data, &records);

@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
-use crate::operator::{NEEDS_DB, Stage, condition, plain};
+use crate::support::{NEEDS_DB, OperatorEnv, barbless, condition, plain, text};
 
 const ARGO_CHECKS: &str = "deploy/argocd";
 
@@ -23,8 +22,8 @@ fn kstatus(object: &Value) -> &'static str {
 
 /// Asserts the results of kstatus and of the Argo CD script.
 #[track_caller]
-fn assert_read_as(stage: &Stage, object: &Value, flux: &str, argo: &str) {
-    let file = stage.path("application.json");
+fn assert_read_as(env: &OperatorEnv, object: &Value, flux: &str, argo: &str) {
+    let file = env.path("application.json");
     std::fs::write(&file, object.to_string()).unwrap();
     let file = file.to_str().unwrap();
     let output = barbless(&["health", "-f", file, "--health-dir", ARGO_CHECKS, "--health-timeout=60s", "-o", "json"]);
@@ -40,32 +39,34 @@ fn the_cases_of_the_argo_cd_script_pass() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_application_is_healthy_only_when_its_current_spec_is_applied() {
-    let stage = Stage::new().await;
-    let live = async || stage.object("deckhouse.io/v1alpha1", "Application", "web").await;
-    stage.publish(&plain("site", "1.0.0", ""));
-    stage.publish(&plain("client", "1.0.0", NEEDS_DB));
-    stage.install("web", "site", json!({})).await;
-    assert_read_as(&stage, &live().await, "InProgress", "Progressing");
+    let env = OperatorEnv::new().await;
+    let live = async || env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+    env.publish(&plain("site", "1.0.0", ""));
+    env.publish(&plain("client", "1.0.0", NEEDS_DB));
+    env.install("web", "site", json!({})).await;
+    assert_read_as(&env, &live().await, "InProgress", "Progressing");
 
-    let operator = stage.operator(&[]).await;
-    assert_read_as(&stage, &stage.ready("web").await, "Current", "Healthy");
+    let operator = env.operator(&[]).await;
+    assert_read_as(&env, &env.ready("web").await, "Current", "Healthy");
 
-    stage.install("waiting", "client", json!({})).await;
-    let waiting =
-        stage.until("waiting", "waiting", |it| condition(it, "Reconciling") == "True/RequirementsUnmet").await;
-    assert_read_as(&stage, &waiting, "InProgress", "Progressing");
+    env.install("waiting", "client", json!({})).await;
+    let waiting = env
+        .wait_for_application("waiting", "waiting", |it| condition(it, "Reconciling") == "True/RequirementsUnmet")
+        .await;
+    assert_read_as(&env, &waiting, "InProgress", "Progressing");
 
     // The installed version still serves, but the change has failed.
-    stage.change("web", json!({"settings": {"word": 1}})).await;
-    let invalid = stage.until("web", "invalid", |it| condition(it, "Stalled") == "True/SettingsInvalid").await;
-    assert_read_as(&stage, &invalid, "Failed", "Degraded");
+    env.change("web", json!({"settings": {"word": 1}})).await;
+    let invalid =
+        env.wait_for_application("web", "invalid", |it| condition(it, "Stalled") == "True/SettingsInvalid").await;
+    assert_read_as(&env, &invalid, "Failed", "Degraded");
 
-    stage.change("web", json!({"settings": {"word": "again"}})).await;
-    assert_read_as(&stage, &stage.ready("web").await, "Current", "Healthy");
+    env.change("web", json!({"settings": {"word": "again"}})).await;
+    assert_read_as(&env, &env.ready("web").await, "Current", "Healthy");
 
     operator.stop().await;
-    stage.change("web", json!({"settings": {"word": "unseen"}})).await;
-    assert_read_as(&stage, &live().await, "InProgress", "Progressing");
-    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
-    assert_read_as(&stage, &live().await, "Terminating", "Progressing");
+    env.change("web", json!({"settings": {"word": "unseen"}})).await;
+    assert_read_as(&env, &live().await, "InProgress", "Progressing");
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    assert_read_as(&env, &live().await, "Terminating", "Progressing");
 }

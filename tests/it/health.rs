@@ -4,9 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
-use crate::operator::{Stage, condition, eventually, plain};
-use crate::world::component;
+use crate::support::{OperatorEnv, barbless, component, condition, eventually, plain, text};
 
 const CORPUS: &str = "host/health/tests/corpus";
 const PATIENT: &str = "--health-timeout=60s";
@@ -29,26 +27,26 @@ fn document(output: &std::process::Output) -> Value {
 }
 
 /// Waits until the application `web` has this health, and its worst resource a message that contains this.
-async fn shows(stage: &Stage, status: &str, message: &str) -> Value {
+async fn shows(env: &OperatorEnv, status: &str, message: &str) -> Value {
     let holds = |it: &Value| {
         let health = &it["status"]["health"];
         health["status"] == status && health["resources"][0]["message"].as_str().unwrap_or_default().contains(message)
     };
-    stage.until("web", &format!("{status} with {message:?}"), holds).await
+    env.wait_for_application("web", &format!("{status} with {message:?}"), holds).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_follows_a_script_and_its_failure_blocks_nothing() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("site", "1.0.0", ""));
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("site", "1.0.0", ""));
     let script = "assert(obj.data.state ~= 'Error', 'broken') return {status = obj.data.state or 'Healthy', message = obj.data.note}";
     let config = json!({"resource.customizations.health.ConfigMap": script}).to_string();
-    let config = format!("--health-config={}", write(stage.folder.path(), "argocd-cm.yaml", &config));
-    let operator = stage.operator(&[&config, PATIENT]).await;
-    stage.install("web", "site", json!({})).await;
-    stage.ready("web").await;
-    let patch = async |patch: Value| stage.send("PATCH", "api/v1", "configmaps/web-config", &patch).await.unwrap();
-    let cause = format!("Caused by ConfigMap:{}/web-config", stage.api.namespace());
+    let config = format!("--health-config={}", write(env.folder.path(), "argocd-cm.yaml", &config));
+    let operator = env.operator(&[&config, PATIENT]).await;
+    env.install("web", "site", json!({})).await;
+    env.ready("web").await;
+    let patch = async |patch: Value| env.send("PATCH", "api/v1", "configmaps/web-config", &patch).await.unwrap();
+    let cause = format!("Caused by ConfigMap:{}/web-config", env.api.namespace());
 
     for (state, note, scaled) in [
         ("Progressing", "1 of 3", "False/Reconciling"),
@@ -56,45 +54,45 @@ async fn the_status_follows_a_script_and_its_failure_blocks_nothing() {
         ("Degraded", "disk full", "False/Degraded"),
     ] {
         patch(json!({"data": {"state": state, "note": note}})).await;
-        let application = shows(&stage, state, note).await;
+        let application = shows(&env, state, note).await;
         assert_eq!([condition(&application, "Scaled"), condition(&application, "Ready")], [scaled; 2]);
         assert_eq!(application["status"]["summary"]["message"], format!("{cause}: {note}"));
         assert_eq!(application["status"]["health"]["counts"], json!({state: 1}));
     }
     let metrics = operator.shared.services.metrics.host_text().unwrap();
     for name in ["barbless_application_health", "barbless_application_resources"] {
-        let series = format!("{name}{{application=\"{}\",status=\"Degraded\"}} 1", stage.id("web"));
+        let series = format!("{name}{{application=\"{}\",status=\"Degraded\"}} 1", env.id("web"));
         assert!(metrics.contains(&series), "{metrics}");
     }
 
-    let _served = stage.serve(stage.api.router()).await;
-    let health = async |more: &[&str]| stage.program().args(["health", "-ojson"]).args(more).output().await.unwrap();
+    let _served = env.serve(env.api.router()).await;
+    let health = async |more: &[&str]| env.program().args(["health", "-ojson"]).args(more).output().await.unwrap();
     assert_eq!(document(&health(&["web"]).await)["message"], cause);
     assert_eq!(document(&health(&["web", &config, PATIENT]).await)["message"], cause);
     assert_eq!(document(&health(&["web", "--health-kstatus"]).await)["status"], "Healthy", "without the script");
     assert_eq!(health(&["other"]).await.status.code(), Some(5));
-    let tree = stage.program().args(["tree", "web", "-ojson"]).output().await.unwrap();
+    let tree = env.program().args(["tree", "web", "-ojson"]).output().await.unwrap();
     assert!(document(&tree).to_string().contains("disk full"), "{}", text(&tree.stdout));
 
     patch(json!({"data": {"state": "Error"}})).await;
-    assert_eq!(condition(&shows(&stage, "Unknown", "broken").await, "Scaled"), "Unknown/HealthUnknown");
-    stage.change("web", json!({"settings": {"word": "new"}})).await;
+    assert_eq!(condition(&shows(&env, "Unknown", "broken").await, "Scaled"), "Unknown/HealthUnknown");
+    env.change("web", json!({"settings": {"word": "new"}})).await;
     eventually("the new setting", async || {
-        let config = stage.config_map("web-config").await;
+        let config = env.config_map("web-config").await;
         (config["data"]["word"] == "new").then_some(()).ok_or_else(|| config.to_string())
     })
     .await;
 
     patch(json!({"metadata": {"annotations": {"argocd.argoproj.io/ignore-healthcheck": "true"}}})).await;
-    stage.ready("web").await;
-    stage.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
-    assert_eq!(condition(&shows(&stage, "Missing", "").await, "Scaled"), "False/ResourceMissing");
+    env.ready("web").await;
+    env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
+    assert_eq!(condition(&shows(&env, "Missing", "").await, "Scaled"), "False/ResourceMissing");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_component_of_the_package_judges_its_custom_resource() {
-    let stage = Stage::new().await;
-    let group = format!("{}.health.example.com", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    let group = format!("{}.health.example.com", env.api.namespace());
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let definition = json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -106,23 +104,23 @@ async fn a_component_of_the_package_judges_its_custom_resource() {
     });
     let request = axum::http::Request::post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions");
     let request = request.header("content-type", "application/json").body(definition.to_string().into_bytes());
-    stage.cluster.client().request::<Value>(request.unwrap()).await.unwrap();
+    env.cluster.client().request::<Value>(request.unwrap()).await.unwrap();
     let database = json!({"apiVersion": format!("{group}/v1"), "kind": "Database", "metadata": {"name": "db"}});
     let mut source = plain("site", "1.0.0", "permissions: [{apiGroups: [''], kinds: [Pod], verbs: [watch]}]")
         .with("openapi/settings.yaml", "{type: object, properties: {replicas: {type: integer, default: 3}}}")
         .with("openapi/values.yaml", "{x-extend: {schema: settings.yaml}, type: object, properties: {internal: {type: object, default: {}, additionalProperties: true}}}")
         .with("templates/database.yaml", &database.to_string());
     source.insert("hooks/optional.wasm", component("tests/guests/optional.wasm")).unwrap();
-    stage.publish(&source);
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "site", json!({})).await;
-    let health = shows(&stage, "Progressing", "starting").await["status"]["health"].take();
+    env.publish(&source);
+    let _operator = env.operator(&[]).await;
+    env.install("web", "site", json!({})).await;
+    let health = shows(&env, "Progressing", "starting").await["status"]["health"].take();
     assert_eq!(health["counts"], json!({"Progressing": 1}), "the ConfigMap has no verdict");
     assert_eq!(health["resources"][0]["check"], "hooks/optional.wasm");
     for (phase, status, message) in [("Panic", "Unknown", "health cannot be told"), ("Ready", "Healthy", "accepts")] {
         let patch = json!({"status": {"phase": phase}});
-        stage.send("PATCH", &format!("apis/{group}/v1"), "databases/db", &patch).await.unwrap();
-        shows(&stage, status, message).await;
+        env.send("PATCH", &format!("apis/{group}/v1"), "databases/db", &patch).await.unwrap();
+        shows(&env, status, message).await;
     }
 }
 

@@ -1,7 +1,6 @@
-//! The engine of hooks (`hooks::`), row by row of the conformance tables: bindings, snapshots, queues, operations, values.
+//! The hook engine: bindings, snapshots, queues, operations and values.
 //!
-//! Rows say what shell-operator and its relatives do. Where our decision differs, the test has ours, and says so. The
-//! bindings of rows N are configurations of shell-operator, as the rows have them.
+//! The reference is shell-operator. Where Barbless differs on purpose, the test says so.
 
 mod bindings;
 mod evictions;

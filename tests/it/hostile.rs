@@ -9,7 +9,7 @@ use barbless_domain::pipeline::App;
 use barbless_domain::run::{RunEnd, RunRecord};
 use serde_json::json;
 
-use crate::world::{Running, World, component, nothing, package};
+use crate::support::{TestApplication, TestEngine, component, nothing, package};
 
 pub(crate) fn hostile() -> PackageSource {
     let mut source = package("hostile");
@@ -33,18 +33,18 @@ pub(crate) fn hostile() -> PackageSource {
     source
 }
 
-async fn installed() -> (World, Running) {
-    let mut world = World::new().await;
+async fn installed() -> (TestEngine, TestApplication) {
+    let mut engine = TestEngine::new().await;
     // On a busy machine, the default wall-clock limit would end a loop before the CPU limit does.
-    let sandbox = world.services.sandbox.with_overrides(LimitOverrides::parse("wallTime", "10m").unwrap());
-    Arc::make_mut(&mut world.services).sandbox = sandbox;
-    let app = world.install("hostile", hostile(), nothing()).await;
+    let sandbox = engine.services.sandbox.with_overrides(LimitOverrides::parse("wallTime", "10m").unwrap());
+    Arc::make_mut(&mut engine.services).sandbox = sandbox;
+    let app = engine.install("hostile", hostile(), nothing()).await;
     app.ready().await;
-    (world, app)
+    (engine, app)
 }
 
 /// Names of objects that a run must not have made.
-async fn made(app: &Running) -> Vec<String> {
+async fn made(app: &TestApplication) -> Vec<String> {
     let mut names = app.names("v1", "ConfigMap").await;
     names.retain(|name| name != "hostile-config" && name != "kube-root-ca.crt");
     names
@@ -74,8 +74,8 @@ async fn each_misbehaviour_has_its_own_reason_and_applies_nothing() {
         ("reads-an-unknown-snapshot", "HookError"),
     ];
     for (hook, reason) in cases {
-        // Each in a world of its own: a failing hook keeps its queue.
-        let (_world, app) = installed().await;
+        // Each in its own engine: a failing hook keeps its queue.
+        let (_engine, app) = installed().await;
         let record = app.run(hook).await;
         assert_eq!(kind(&record), reason, "{hook}: {}", record.end);
         assert_eq!(made(&app).await, Vec::<String>::new(), "{hook} left something behind");
@@ -84,7 +84,7 @@ async fn each_misbehaviour_has_its_own_reason_and_applies_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_is_told_with_its_message_and_place() {
-    let (_world, app) = installed().await;
+    let (_engine, app) = installed().await;
     let record = app.run("panics").await;
     let RunEnd::Trap { panic: Some(panic), .. } = &record.end else { panic!("{:?}", record.end) };
     assert!(panic.location.contains("lib.rs:"), "{panic:?}");
@@ -95,7 +95,7 @@ async fn a_panic_is_told_with_its_message_and_place() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_marked_for_failure_is_carried_out_and_nothing_else() {
-    let (_world, app) = installed().await;
+    let (_engine, app) = installed().await;
     let record = app.run("fails").await;
     let RunEnd::HookError(error) = &record.end else { panic!("{:?}", record.end) };
     assert!(!error.code.is_empty() && error.hint.is_some(), "{error:?}");
@@ -104,20 +104,20 @@ async fn what_is_marked_for_failure_is_carried_out_and_nothing_else() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn floods_of_log_lines_are_cut_and_cannot_drive_a_terminal() {
-    let (_world, app) = installed().await;
+    let (_engine, app) = installed().await;
     let record = app.run("floods-the-log").await;
     let bytes: usize = record.log.iter().map(|line| line.message.len()).sum();
     assert!(bytes <= (1 << 20) + 1024, "{bytes} bytes of log");
-    let (_world, app) = installed().await;
+    let (_engine, app) = installed().await;
     let record = app.run("writes-a-huge-line").await;
     assert!(record.log.iter().all(|line| !line.message.contains('\u{1b}') && line.message.len() <= 70_000));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hostile_application_does_not_hold_up_its_neighbour() {
-    let (world, app) = installed().await;
+    let (engine, app) = installed().await;
     app.handle.send(Event::ScheduleDue { hook: "loops".into(), schedule: "schedule".into() }).await;
-    let neighbour = world.install("neighbour", package("neighbour"), nothing()).await;
+    let neighbour = engine.install("neighbour", package("neighbour"), nothing()).await;
     neighbour.ready().await;
     assert!(neighbour.object("v1", "ConfigMap", "neighbour-config").await.is_some());
     neighbour.delete().await;
@@ -125,7 +125,7 @@ async fn a_hostile_application_does_not_hold_up_its_neighbour() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_was_stopped_leaves_a_record_that_says_why() {
-    let (world, app) = installed().await;
+    let (engine, app) = installed().await;
     let before = app.records().len();
     app.handle.send(Event::ScheduleDue { hook: "loops".into(), schedule: "schedule".into() }).await;
     let running =
@@ -140,19 +140,19 @@ async fn a_run_that_was_stopped_leaves_a_record_that_says_why() {
     assert!(app.handle.wait_for(|_| false).await.is_none(), "its loop ends");
     // The records of an application that is gone stay until those of enough others came after.
     for number in 0..17 {
-        let (_, kept) = world.services.runs.add(
-            RunRecord { application: format!("{}.a{number}", world.namespace()), ..RunRecord::clone(record) },
+        let (_, kept) = engine.services.runs.add(
+            RunRecord { application: format!("{}.a{number}", engine.namespace()), ..RunRecord::clone(record) },
             None,
         );
         kept.unwrap();
-        world.services.runs.retire(&format!("{}.a{number}", world.namespace()));
+        engine.services.runs.retire(&format!("{}.a{number}", engine.namespace()));
     }
     assert_eq!(app.records().len(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_before_helm_hook_keeps_the_objects_as_they_are_and_settings_mend_it() {
-    let (_world, app) = installed().await;
+    let (_engine, app) = installed().await;
     app.change(json!({"failBeforeHelm": true})).await;
     let failure = app.failure().await;
     assert!(failure.message.contains("fails-on-before-helm"), "{failure:?}");

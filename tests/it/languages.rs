@@ -6,8 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
-use crate::world::root;
+use crate::support::{barbless, root, text};
 
 mod authoring;
 mod credentials;

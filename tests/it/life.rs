@@ -6,18 +6,17 @@ use barbless_domain::pipeline::App;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
 use serde_json::json;
 
-use crate::operator::eventually;
-use crate::world::{World, nothing, package, root};
+use crate::support::{TestEngine, eventually, nothing, package, root};
 
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_without_hooks_is_installed_changed_and_removed() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = package("plain")
         .with("openapi/settings.yaml", SCHEMA)
         .with("openapi/values.yaml", "x-extend:\n  schema: settings.yaml\ntype: object\n");
-    let app = world.install("plain", source, nothing()).await;
+    let app = engine.install("plain", source, nothing()).await;
     app.ready().await;
     let object = app.object("v1", "ConfigMap", "plain-config").await.unwrap();
     assert_eq!(object["data"]["replicas"], "1");
@@ -34,12 +33,12 @@ async fn a_package_without_hooks_is_installed_changed_and_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_hooks_of_the_minimal_package_run_for_real() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = bundle::read(&root().join("examples/minimal")).unwrap();
     assert!(source.get("hooks/minimal-hooks.wasm").is_some(), "tests/run builds the hooks first");
     let version = "0.1.0";
-    let app = world.install("minimal", source, json!({"name": "Ada"})).await;
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": version})).await.unwrap();
+    let app = engine.install("minimal", source, json!({"name": "Ada"})).await;
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": version})).await.unwrap();
     app.ready().await;
     let names = app.names("v1", "ConfigMap").await;
     let mut found = false;
@@ -55,19 +54,19 @@ async fn the_hooks_of_the_minimal_package_run_for_real() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_version_upgrades_in_place() {
-    let world = World::new().await;
-    let app = world.install("moves", package("moves"), nothing()).await;
+    let engine = TestEngine::new().await;
+    let app = engine.install("moves", package("moves"), nothing()).await;
     app.ready().await;
     let before = app.object("v1", "ConfigMap", "moves-config").await.unwrap();
     let second = package("moves").get("package.yaml").unwrap().to_vec();
     let manifest = String::from_utf8(second).unwrap().replace("1.0.0", "2.0.0");
     let template = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: moves-config\ndata:\n  version: {{ .Application.Package.Version | quote }}\n";
-    app.put_on_shelf(
+    app.set_package(
         barbless_domain::package::PackageSource::new()
             .with("package.yaml", &manifest)
             .with("templates/config.yaml", template),
     );
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": "2.0.0"})).await.unwrap();
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "2.0.0"})).await.unwrap();
     app.wait("on the new version", |app| app.is_idle() && app.status().current_version.as_deref() == Some("2.0.0"))
         .await;
     let after = app.object("v1", "ConfigMap", "moves-config").await.unwrap();
@@ -78,7 +77,7 @@ async fn a_new_version_upgrades_in_place() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changed_settings_stop_an_apply_that_hangs() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  annotations: {}\nspec:\n  replicas: 1\n  \
         selector: {matchLabels: {app: web}}\n  template:\n    metadata:\n      labels: {app: web}\n      annotations:\n        \
         devcluster.barbless.dev/hang: {{ .Values.hang | quote }}\n    spec:\n      containers: [{name: web, image: web}]\n";
@@ -87,7 +86,7 @@ async fn changed_settings_stop_an_apply_that_hangs() {
         .with("openapi/settings.yaml", schema)
         .with("openapi/values.yaml", "x-extend:\n  schema: settings.yaml\ntype: object\n")
         .with("templates/web.yaml", deployment);
-    let app = world.install("hangs", source, nothing()).await;
+    let app = engine.install("hangs", source, nothing()).await;
     app.wait("applying", |app| app.status().summary.message.contains("applying")).await;
     eventually("the Deployment", async || app.object("apps/v1", "Deployment", "web").await.ok_or_else(String::new))
         .await;
@@ -98,8 +97,8 @@ async fn changed_settings_stop_an_apply_that_hangs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_requirements_remove_the_objects_and_keep_the_application() {
-    let world = World::new().await;
-    let app = world.install("pauses", package("pauses"), nothing()).await;
+    let engine = TestEngine::new().await;
+    let app = engine.install("pauses", package("pauses"), nothing()).await;
     app.ready().await;
     app.handle.send(Event::Requirements(vec!["module 'x' is not enabled".into()])).await;
     app.wait("suspended", |app| app.is_idle() && app.status().summary.state == "Suspended").await;
@@ -112,11 +111,11 @@ async fn lost_requirements_remove_the_objects_and_keep_the_application() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_somebody_else_owns_is_not_taken() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let mine =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "takes-config"}, "data": {"mine": "yes"}});
-    world.cluster.apply_object("a-user", world.namespace(), &mine).await.unwrap();
-    let app = world.install("takes", package("takes"), nothing()).await;
+    engine.cluster.apply_object("a-user", engine.namespace(), &mine).await.unwrap();
+    let app = engine.install("takes", package("takes"), nothing()).await;
     let failure = app.failure().await;
     assert!(failure.message.contains("takes-config"), "{failure:?}");
     let object = app.object("v1", "ConfigMap", "takes-config").await.unwrap();
@@ -125,20 +124,20 @@ async fn what_somebody_else_owns_is_not_taken() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_that_come_to_nothing_are_told_and_stop_nothing() {
-    let world = World::new().await;
-    let app = world.install("asks", package("asks"), nothing()).await;
+    let engine = TestEngine::new().await;
+    let app = engine.install("asks", package("asks"), nothing()).await;
     app.ready().await;
     let told = |app: &App| {
         let status = app.status();
         status.conditions.iter().find(|one| one.kind == "RequestsAccepted").map(|one| one.message.clone())
     };
-    world.cluster.annotate_application(&app.id, TAKE_OVER, Some("perhaps")).await.unwrap();
-    world.cluster.annotate_application(&app.id, ROLLBACK_TO, Some("0")).await.unwrap();
+    engine.cluster.annotate_application(&app.id, TAKE_OVER, Some("perhaps")).await.unwrap();
+    engine.cluster.annotate_application(&app.id, ROLLBACK_TO, Some("0")).await.unwrap();
     let both = |app: &App| told(app).is_some_and(|it| it.contains(TAKE_OVER) && it.contains("there is no revision 0"));
     let state = app.wait("told of both", |app| both(app) && app.is_idle()).await;
     assert_eq!(state.status().summary.state, "Ready");
-    world.cluster.annotate_application(&app.id, TAKE_OVER, None).await.unwrap();
-    world.cluster.annotate_application(&app.id, ROLLBACK_TO, None).await.unwrap();
+    engine.cluster.annotate_application(&app.id, TAKE_OVER, None).await.unwrap();
+    engine.cluster.annotate_application(&app.id, ROLLBACK_TO, None).await.unwrap();
     app.wait("rid of both", |app| told(app).is_none()).await;
     app.delete().await;
 }

@@ -4,9 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
-use crate::operator::{Stage, plain};
-use crate::world::component;
+use crate::support::{OperatorEnv, barbless, component, plain, text};
 
 /// A package whose hook allocates as many MiB as the setting `word` says.
 fn allocating(name: &str) -> barbless_domain::package::PackageSource {
@@ -60,56 +58,55 @@ fn a_limit_of_components_names_its_key_and_can_be_changed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_grant_raises_a_limit_for_its_applications_only() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let grant =
-        |packages: Value| stage.configure(&json!({}), &json!([{"packages": packages, "limits": {"memory": "128Mi"}}]));
+        |packages: Value| env.configure(&json!({}), &json!([{"packages": packages, "limits": {"memory": "128Mi"}}]));
     grant(json!(["trusted"]));
-    stage.publish(&allocating("trusted"));
-    stage.publish(&allocating("other"));
-    let operator = stage.operator(&[]).await;
+    env.publish(&allocating("trusted"));
+    env.publish(&allocating("other"));
+    let operator = env.operator(&[]).await;
     for name in ["trusted", "other"] {
-        stage.install(name, name, json!({"word": "100"})).await;
+        env.install(name, name, json!({"word": "100"})).await;
     }
-    stage.ready("trusted").await;
-    stage.fails_with("other", "HookMemoryExceeded").await;
+    env.ready("trusted").await;
+    env.fails_with("other", "HookMemoryExceeded").await;
 
     grant(json!(["trusted", "other"]));
-    stage.ready("other").await;
+    env.ready("other").await;
     operator.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
-    let stage = Stage::new().await;
-    stage
-        .configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "limits": {"snapshotMemory": "1Mi"}}]));
+    let env = OperatorEnv::new().await;
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "limits": {"snapshotMemory": "1Mi"}}]));
     let binding = json!({"apiVersion": "v1", "kind": "ConfigMap", "labelSelector": {"matchLabels": {"large": "yes"}}});
     let bindings = json!({"configVersion": "v1", "kubernetes": [binding]}).to_string();
     let mut source = plain("shop", "1.0.0", "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]")
         .with("hooks/bindings/quiet.yaml", &bindings)
         .with("hooks/bindings/second.yaml", &bindings);
     source.insert("hooks/scripted.wasm", component("tests/guests/scripted.wasm")).unwrap();
-    stage.publish(&source);
+    env.publish(&source);
     let create = async |name: &str| {
         let object =
             json!({"metadata": {"name": name, "labels": {"large": "yes"}}, "data": {"a": "x".repeat(200_000)}});
-        stage.send("POST", "api/v1", "configmaps", &object).await.unwrap();
+        env.send("POST", "api/v1", "configmaps", &object).await.unwrap();
     };
     create("first").await;
-    let operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
+    let operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
     // Each of the two bindings would fit alone.
     create("second").await;
     create("third").await;
     let over_limit = |it: &Value| it["status"].to_string().contains("limits.snapshotMemory, 1Mi");
-    stage.until("web", "over the limit", over_limit).await;
-    assert!(stage.config_map("web-config").await.is_object());
+    env.wait_for_application("web", "over the limit", over_limit).await;
+    assert!(env.config_map("web-config").await.is_object());
     for name in ["second", "third"] {
-        stage.send("DELETE", "api/v1", &format!("configmaps/{name}"), &json!({})).await.unwrap();
+        env.send("DELETE", "api/v1", &format!("configmaps/{name}"), &json!({})).await.unwrap();
     }
-    stage.until("web", "within the limit", |it| !over_limit(it)).await;
-    stage.ready("web").await;
+    env.wait_for_application("web", "within the limit", |it| !over_limit(it)).await;
+    env.ready("web").await;
     operator.stop().await;
 }
 
@@ -163,6 +160,6 @@ async fn a_repository_has_four_downloads_at_a_time() {
         assert_eq!(*arrived.borrow(), 4);
         answer.cancel();
     };
-    tokio::time::timeout(crate::world::PATIENCE, futures::future::join(downloads, observer)).await.unwrap();
+    tokio::time::timeout(crate::support::PATIENCE, futures::future::join(downloads, observer)).await.unwrap();
     assert_eq!(*arrived.borrow(), 5);
 }

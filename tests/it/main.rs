@@ -5,14 +5,12 @@
 
 mod architecture;
 mod bad_packages;
-mod chart_server;
 mod charts;
 mod cli;
 mod compat;
 mod completions;
 mod connections;
 mod deckhouse;
-#[path = "envtest/egress.rs"]
 mod egress;
 mod fixtures;
 mod gitops;
@@ -35,7 +33,6 @@ mod restart;
 mod runs;
 mod safety;
 mod std_crates;
-mod target;
+mod support;
 mod targets;
 mod version;
-mod world;

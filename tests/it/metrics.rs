@@ -1,21 +1,19 @@
 //! Measurements of a package that lives its life: what is exported, and how long.
 
-use std::time::Duration;
-
 use barbless::bundle;
 use serde_json::json;
 
-use crate::world::{World, root};
+use crate::support::{Polling, TestEngine, root};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_hooks_measure_is_exported_as_long_as_the_application_is_there() {
-    let world = World::new().await;
-    world.kubernetes("1.37.0");
-    let app = world.install("miniflux", bundle::read(&root().join("examples/miniflux")).unwrap(), json!({})).await;
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
+    let engine = TestEngine::new().await;
+    engine.kubernetes("1.37.0");
+    let app = engine.install("miniflux", bundle::read(&root().join("examples/miniflux")).unwrap(), json!({})).await;
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;
     let name = app.id.to_string();
-    let metrics = &world.services.metrics;
+    let metrics = &engine.services.metrics;
     let hooks = metrics.hooks_text().unwrap();
     let feeds =
         hooks.lines().find(|line| line.starts_with("hook_miniflux_feeds{")).unwrap_or_else(|| panic!("{hooks}"));
@@ -30,14 +28,12 @@ async fn what_hooks_measure_is_exported_as_long_as_the_application_is_there() {
     assert!(host.contains("state=\"Ready\"} 1"), "{host}");
 
     app.delete().await;
-    for _ in 0..6_000 {
-        if !metrics.host_text().unwrap().contains(&name) {
-            assert_eq!(metrics.hooks_text().unwrap().trim(), "");
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("series are left: {}", metrics.host_text().unwrap());
+    let check = async || {
+        let host = metrics.host_text().unwrap();
+        if host.contains(&name) { Err(host) } else { Ok(()) }
+    };
+    Polling::every_millis(10).eventually("the series to be removed", check).await;
+    assert_eq!(metrics.hooks_text().unwrap().trim(), "");
 }
 
 /// How many kinds of runs there were: a hook, and why it ran.

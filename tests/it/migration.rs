@@ -1,12 +1,10 @@
 //! Configurations of shell-operator in a package: they say why a hook runs, and what is wrong with them is told.
 
-use std::process::Command;
-
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::package::PackageSource;
 use serde_json::Value;
 
-use crate::world::{World, component, nothing, package, root};
+use crate::support::{TestEngine, barbless_command, component, nothing, package, root};
 
 /// The component declares the hook `greet`, which runs before the templates are rendered.
 const COMPONENT: &str = "examples/minimal/hooks/minimal-hooks.wasm";
@@ -19,12 +17,12 @@ fn with(file: &str, text: &str) -> PackageSource {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hook_runs_when_its_configuration_says_and_not_when_its_component_does() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let text = "configVersion: v1\nonStartup: 5\nafterHelm: 1\nkubernetes:\n- {name: own, kind: cm, queue: slow}\n";
     let permissions = "permissions:\n  - {apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}\n";
     let source = with("hooks/bindings/greet.yaml", text);
     let manifest = String::from_utf8(source.get("package.yaml").unwrap().to_vec()).unwrap();
-    let app = world.install("moved", source.with("package.yaml", &(manifest + permissions)), nothing()).await;
+    let app = engine.install("moved", source.with("package.yaml", &(manifest + permissions)), nothing()).await;
     app.ready().await;
     let records = app.records();
     let ran = |wanted: &Trigger| records.iter().any(|record| record.trigger == *wanted);
@@ -37,7 +35,7 @@ async fn a_hook_runs_when_its_configuration_says_and_not_when_its_component_does
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_wrong_with_a_configuration_is_told_with_its_place() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let foreign =
         "configVersion: v1\nkubernetes:\n- kind: Pod\n  namespace: {nameSelector: {matchNames: [kube-system]}}\n";
     let cases = [
@@ -51,8 +49,9 @@ async fn what_is_wrong_with_a_configuration_is_told_with_its_place() {
         ),
     ];
     for (index, (hook, text, reason, says)) in cases.into_iter().enumerate() {
-        let app =
-            world.install(&format!("bad-{index}"), with(&format!("hooks/bindings/{hook}.yaml"), text), nothing()).await;
+        let app = engine
+            .install(&format!("bad-{index}"), with(&format!("hooks/bindings/{hook}.yaml"), text), nothing())
+            .await;
         let failure = app.failure().await;
         assert_eq!(failure.reason, reason, "{}", failure.message);
         assert!(failure.message.contains(says), "{}", failure.message);
@@ -67,7 +66,7 @@ fn inspect_shows_the_bindings_that_are_in_force() {
     std::fs::write(hooks.join("h.wasm"), component(COMPONENT)).unwrap();
     let inspect = |text: &str, output: &str| {
         std::fs::write(hooks.join("bindings/greet.yaml"), text).unwrap();
-        let output = Command::new(env!("CARGO_BIN_EXE_barbless"))
+        let output = barbless_command()
             .args(["inspect", "h.wasm", "-o", output])
             .current_dir(&hooks)
             .env("XDG_CACHE_HOME", root().join(env!("CARGO_TARGET_TMPDIR")))

@@ -1,7 +1,7 @@
 //! Common mistakes in the files of a package get a message with the cause, the location and the remedy.
 
-use crate::cli::{barbless, text};
 use crate::modules::commands::folder;
+use crate::support::{barbless, text};
 
 const MANIFEST: (&str, &str) = ("package.yaml", "type: Application\nname: shop\nversion: 1.0.0");
 

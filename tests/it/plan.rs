@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use barbless::bundle;
@@ -17,7 +17,7 @@ use barbless_domain::queue::Time;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::world::{World, nothing, package, root};
+use crate::support::{TestEngine, barbless, barbless_command, nothing, package, root};
 
 const NOW: Time = Time(1_790_000_000_000);
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
@@ -32,10 +32,10 @@ impl Bundles for One {
     }
 }
 
-pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: Value) -> PlanRequest {
+pub(crate) fn wish(engine: &TestEngine, name: &str, source: &PackageSource, settings: Value) -> PlanRequest {
     let package = Package::load(source.clone()).unwrap();
     PlanRequest {
-        id: ApplicationId::new(world.namespace(), name).unwrap(),
+        id: ApplicationId::new(engine.namespace(), name).unwrap(),
         package: package.manifest.name.clone(),
         version: package.manifest.version.to_string(),
         bundles: Arc::new(One(source.clone())),
@@ -53,16 +53,16 @@ pub(crate) fn wish(world: &World, name: &str, source: &PackageSource, settings: 
 }
 
 /// Makes a plan, and proves that nothing was written for it.
-async fn plan(world: &World, wish: &PlanRequest) -> Document {
-    world.statuses_written().await;
+async fn plan(engine: &TestEngine, wish: &PlanRequest) -> Document {
+    engine.statuses_written().await;
     // A journal of its own, without the requests of running applications.
-    let api = world.api.router();
+    let api = engine.api.router();
     let relay = barbless_devcluster::Relay::new(move |request| {
         let response = tower::ServiceExt::oneshot(api.clone(), request);
         Box::pin(async move { response.await.unwrap() })
     });
-    let client = barbless::app::client_by(relay.router(), world.namespace());
-    let document = foresee(client, world.services.sandbox.clone(), wish).await.unwrap();
+    let client = barbless::app::client_by(relay.router(), engine.namespace());
+    let document = foresee(client, engine.services.sandbox.clone(), wish).await.unwrap();
     let journal = relay.journal();
     assert!(!journal.is_empty());
     let writes: Vec<_> = journal.into_iter().filter(barbless_devcluster::Request::is_write).collect();
@@ -82,19 +82,19 @@ fn changes(document: &Document) -> Vec<(String, Change)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plan_for_nothing_installs_everything_and_one_after_that_changes_nothing() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = configured();
-    let document = plan(&world, &wish(&world, "plain", &source, nothing())).await;
+    let document = plan(&engine, &wish(&engine, "plain", &source, nothing())).await;
     assert_eq!(changes(&document), [("plain-config".to_owned(), Change::Create)]);
     assert_eq!((document.exit(), document.action.as_str()), (Exit::Difference, "install"));
     assert_eq!((document.revision.from, document.revision.to), (None, Some(1)));
     let lines = &document.objects[0].difference.lines;
     assert!(lines.contains(&"+  replicas: \"1\"".to_owned()), "{lines:?}");
 
-    let app = world.install("plain", source.clone(), nothing()).await;
+    let app = engine.install("plain", source.clone(), nothing()).await;
     app.ready().await;
     app.handle.stop();
-    let document = plan(&world, &wish(&world, "plain", &source, nothing())).await;
+    let document = plan(&engine, &wish(&engine, "plain", &source, nothing())).await;
     assert_eq!(changes(&document), [("plain-config".to_owned(), Change::Unchanged)]);
     assert_eq!((document.exit(), document.action.as_str()), (Exit::Ok, "none"));
     assert_eq!(document.summary.words(), "plan: 0 to create, 0 to change, 1 unchanged; 0 hooks");
@@ -102,12 +102,12 @@ async fn a_plan_for_nothing_installs_everything_and_one_after_that_changes_nothi
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_changed_setting_shows_just_what_it_changes() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = configured();
-    let app = world.install("plain", source.clone(), nothing()).await;
+    let app = engine.install("plain", source.clone(), nothing()).await;
     app.ready().await;
     app.handle.stop();
-    let document = plan(&world, &wish(&world, "plain", &source, json!({"replicas": 3}))).await;
+    let document = plan(&engine, &wish(&engine, "plain", &source, json!({"replicas": 3}))).await;
     assert_eq!(document.exit(), Exit::Difference);
     assert_eq!((document.revision.from, document.revision.to), (Some(1), Some(2)));
     let changed = |lines: &[String]| -> Vec<String> {
@@ -115,7 +115,7 @@ async fn a_changed_setting_shows_just_what_it_changes() {
     };
     assert_eq!(changed(&document.settings.lines), ["-replicas: 1", "+replicas: 3"]);
     assert_eq!(changed(&document.objects[0].difference.lines), ["-  replicas: \"1\"", "+  replicas: \"3\""]);
-    let again = plan(&world, &wish(&world, "plain", &source, json!({"replicas": 3}))).await;
+    let again = plan(&engine, &wish(&engine, "plain", &source, json!({"replicas": 3}))).await;
     assert_eq!(
         serde_json::to_string(&document).unwrap(),
         serde_json::to_string(&again).unwrap(),
@@ -125,26 +125,26 @@ async fn a_changed_setting_shows_just_what_it_changes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_object_is_deleted_and_somebody_elses_field_is_a_conflict() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let second = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: plain-second\n";
-    let app = world.install("plain", configured().with("templates/second.yaml", second), nothing()).await;
+    let app = engine.install("plain", configured().with("templates/second.yaml", second), nothing()).await;
     app.ready().await;
     app.handle.stop();
-    let document = plan(&world, &wish(&world, "plain", &configured(), nothing())).await;
+    let document = plan(&engine, &wish(&engine, "plain", &configured(), nothing())).await;
     let expected = [("plain-config".to_owned(), Change::Unchanged), ("plain-second".to_owned(), Change::Delete)];
     assert_eq!(changes(&document), expected);
     assert!(document.steps.iter().any(|step| step.words == "delete ConfigMap/plain-second"), "{:?}", document.steps);
 
     let kind = kube::core::GroupVersionKind::gvk("", "v1", "ConfigMap");
     let maps: kube::Api<kube::core::DynamicObject> = kube::Api::namespaced_with(
-        world.cluster.client().clone(),
-        world.namespace(),
+        engine.cluster.client().clone(),
+        engine.namespace(),
         &kube::core::ApiResource::from_gvk(&kind),
     );
     let patch = kube::api::Patch::Merge(json!({"data": {"replicas": "7"}}));
     let params = kube::api::PatchParams { field_manager: Some("a-user".to_owned()), ..Default::default() };
     maps.patch("plain-config", &params, &patch).await.unwrap();
-    let document = plan(&world, &wish(&world, "plain", &configured(), json!({"replicas": 3}))).await;
+    let document = plan(&engine, &wish(&engine, "plain", &configured(), json!({"replicas": 3}))).await;
     assert_eq!(document.objects[0].change, Change::Conflict);
     let field = &document.objects[0].fields[0];
     assert_eq!((field.field.as_str(), field.manager.as_str(), field.settlement), (".data.replicas", "a-user", "open"));
@@ -153,27 +153,28 @@ async fn a_dropped_object_is_deleted_and_somebody_elses_field_is_a_conflict() {
     let rules = json!([{"object": "ConfigMap/plain-config", "field": ".data", "do": "take"}]);
     let rules = barbless_domain::release::conflict::rules(&rules).unwrap();
     let document =
-        plan(&world, &PlanRequest { rules, ..wish(&world, "plain", &configured(), json!({"replicas": 3})) }).await;
+        plan(&engine, &PlanRequest { rules, ..wish(&engine, "plain", &configured(), json!({"replicas": 3})) }).await;
     assert_eq!((document.objects[0].change, document.exit()), (Change::Change, Exit::Difference));
     assert_eq!(document.objects[0].fields[0].settlement, "taken");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
-    let world = World::new().await;
-    world.kubernetes("v1.37.0");
+    let engine = TestEngine::new().await;
+    engine.kubernetes("v1.37.0");
     let source = bundle::read(&root().join("examples/miniflux")).unwrap();
     let settings = json!({"adminName": "reader"});
     // The password that this plan makes is in the values, in a Secret of a hook and in one of the release.
     let shown =
-        plan(&world, &PlanRequest { show_secrets: true, ..wish(&world, "miniflux", &source, settings.clone()) }).await;
+        plan(&engine, &PlanRequest { show_secrets: true, ..wish(&engine, "miniflux", &source, settings.clone()) })
+            .await;
     let shown = serde_json::to_value(&shown).unwrap();
     let values = shown.pointer("/hooks").unwrap().to_string();
     let secret =
         |rest: &str| rest.trim_start_matches(['\\', '"']).split(['\\', '"']).next().unwrap_or_default().to_owned();
     let made: Vec<String> = values.split("database: ").skip(1).map(secret).collect();
     assert!(made.len() >= 2 && made.iter().all(|secret| secret.len() >= 20), "{made:?}");
-    let hidden = plan(&world, &wish(&world, "miniflux", &source, settings.clone())).await;
+    let hidden = plan(&engine, &wish(&engine, "miniflux", &source, settings.clone())).await;
     let text = serde_json::to_string(&hidden).unwrap();
     assert!(made.iter().all(|secret| !text.contains(secret.as_str())), "{text}");
     assert!(text.contains("(redacted)"), "{text}");
@@ -184,21 +185,21 @@ async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
     assert_eq!(asked, [Change::Create, Change::Unchanged]);
     assert!(hidden.hooks_later.iter().any(|hook| hook.hook == "endpoint"));
 
-    let app = world.install("miniflux", source.clone(), settings.clone()).await;
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
+    let app = engine.install("miniflux", source.clone(), settings.clone()).await;
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;
     app.handle.stop();
-    let document = plan(&world, &wish(&world, "miniflux", &source, settings.clone())).await;
+    let document = plan(&engine, &wish(&engine, "miniflux", &source, settings.clone())).await;
     assert_eq!((document.exit(), &document.problems), (Exit::Ok, &vec![]), "{:#}", json!(document));
 
     // A plan refuses what the host would. With a schema that allows it, the change reaches a Secret.
-    let renamed = wish(&world, "miniflux", &source, json!({"adminName": "writer"}));
-    let refused = foresee(world.cluster.client().clone(), world.services.sandbox.clone(), &renamed).await;
+    let renamed = wish(&engine, "miniflux", &source, json!({"adminName": "writer"}));
+    let refused = foresee(engine.cluster.client().clone(), engine.services.sandbox.clone(), &renamed).await;
     assert_eq!(refused.err().unwrap().code, "FieldImmutable");
     let schema = String::from_utf8_lossy(source.get("openapi/settings.yaml").unwrap())
         .replace("immutable: true", "immutable: false");
     let source = source.with("openapi/settings.yaml", &schema);
-    let changed = plan(&world, &wish(&world, "miniflux", &source, json!({"adminName": "writer"}))).await;
+    let changed = plan(&engine, &wish(&engine, "miniflux", &source, json!({"adminName": "writer"}))).await;
     assert_eq!(changed.exit(), Exit::Difference);
     let secret = app.object("v1", "Secret", "d8a-miniflux-env").await.unwrap();
     let text = serde_json::to_string(&changed).unwrap();
@@ -209,12 +210,12 @@ async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_not_granted_is_told_and_the_rest_is_foreseen() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = bundle::read(&root().join("examples/miniflux")).unwrap();
     let mut permissions = Package::load(source.clone()).unwrap().manifest.permissions.clone();
     permissions.retain(|permission| !permission.names.iter().flatten().any(|name| name == "d8a-*-credentials"));
     let grants = Grants::Fixed(Grant::with(permissions));
-    let document = plan(&world, &PlanRequest { grants, ..wish(&world, "miniflux", &source, nothing()) }).await;
+    let document = plan(&engine, &PlanRequest { grants, ..wish(&engine, "miniflux", &source, nothing()) }).await;
     let hook = document.hooks.iter().find(|hook| hook.hook == "credentials").unwrap();
     let denied = hook.operations[0].denied.as_ref().unwrap();
     assert_eq!(denied.reason, "NotGranted");
@@ -225,22 +226,12 @@ async fn what_is_not_granted_is_told_and_the_rest_is_foreseen() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_settings_are_an_error_as_they_are_for_the_host() {
-    let world = World::new().await;
-    let client = world.cluster.client().clone();
-    let wish = wish(&world, "plain", &configured(), json!({"replicas": 0}));
-    let report = foresee(client, world.services.sandbox.clone(), &wish).await.unwrap_err();
+    let engine = TestEngine::new().await;
+    let client = engine.cluster.client().clone();
+    let wish = wish(&engine, "plain", &configured(), json!({"replicas": 0}));
+    let report = foresee(client, engine.services.sandbox.clone(), &wish).await.unwrap_err();
     assert_eq!(report.exit, Exit::Failed);
     assert!(report.message.contains("replicas: the value is less than"), "{report}");
-}
-
-fn barbless(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_barbless"))
-        .args(arguments)
-        .current_dir(root())
-        .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
-        .env_remove("KUBECONFIG")
-        .output()
-        .unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -249,18 +240,22 @@ fn text(bytes: &[u8]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_release_of_helm_is_told_before_anything_is_planned() {
-    let world = World::new().await;
-    world
+    let engine = TestEngine::new().await;
+    engine
         .cluster
-        .apply_object("helm", world.namespace(), &crate::release::helm_secret(world.namespace(), 3, "deployed", &[]).0)
+        .apply_object(
+            "helm",
+            engine.namespace(),
+            &crate::support::helm_secret(engine.namespace(), 3, "deployed", &[]).0,
+        )
         .await
         .unwrap();
-    let client = world.cluster.client().clone();
-    let own = wish(&world, "r", &configured(), json!({}));
-    let refused = foresee(client, world.services.sandbox.clone(), &own).await.unwrap_err();
+    let client = engine.cluster.client().clone();
+    let own = wish(&engine, "r", &configured(), json!({}));
+    let refused = foresee(client, engine.services.sandbox.clone(), &own).await.unwrap_err();
     assert_eq!(refused.code, "ReleaseOfHelm");
-    let taking = PlanRequest { take_over: true, ..wish(&world, "r", &configured(), json!({})) };
-    assert_eq!(plan(&world, &taking).await.problems.len(), 0);
+    let taking = PlanRequest { take_over: true, ..wish(&engine, "r", &configured(), json!({})) };
+    assert_eq!(plan(&engine, &taking).await.problems.len(), 0);
 }
 
 #[test]
@@ -285,7 +280,7 @@ fn the_examples_have_plans() {
 
 /// `barbless dev` with a kept cluster, up to the moment at which the package is installed.
 fn develop(package: &str, data: &Path) -> Child {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_barbless"))
+    let mut child = barbless_command()
         .args(["dev", package, "--data-dir", data.to_str().unwrap()])
         .current_dir(root())
         .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))

@@ -6,8 +6,7 @@ use barbless::report::{Exit, Report};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Reason;
 
-use crate::cli::{barbless, text};
-use crate::world::root;
+use crate::support::{barbless, root, text};
 
 /// Paths that are not scanned: tests, the table itself, and code that speaks the vocabulary of Kubernetes, Argo CD, jq,
 /// Go or Helm.

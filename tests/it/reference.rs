@@ -13,10 +13,7 @@ use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
-use crate::cli::text;
-use crate::modules::{Site, module, with_guest};
-use crate::operator::{eventually, witnessed};
-use crate::world::root;
+use crate::support::{TestPlatform, eventually, module, root, text, with_guest, witnessed};
 
 const REGENERATE: &str = "BARBLESS_UPDATE_DOCS=1 cargo test --workspace --test it reference::";
 
@@ -277,21 +274,21 @@ fn metrics_of_run(record: &RunRecord) -> BTreeMap<String, Metric> {
 /// A metric is exported only once it has a series, so this runs an operator with a module, a webhook and an application.
 /// It waits for the released metrics and for every `barbless_` name in the source: a new metric needs a series here.
 async fn exported_metrics() -> BTreeMap<String, Metric> {
-    let site = Site::new().await;
-    let stage = &site.stage;
-    site.grant(&json!([{"modules": ["*"], "asRequested": true}, {"packages": ["*"], "asRequested": true}]));
+    let platform = TestPlatform::new().await;
+    let env = &platform.env;
+    platform.grant(&json!([{"modules": ["*"], "asRequested": true}, {"packages": ["*"], "asRequested": true}]));
     let policy = module("policy", "permissions: [{apiGroups: [''], kinds: [ServiceAccount], verbs: [validate]}]");
     let webhook = "kubernetesValidating: [{name: quiet.example.com, failurePolicy: Ignore, \
         rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [serviceaccounts]}]}]";
-    site.put("modules/policy", &with_guest(policy, "scripted", &[("quiet", webhook)]));
+    platform.put("modules/policy", &with_guest(policy, "scripted", &[("quiet", webhook)]));
     // A ConfigMap has no health check.
     let service = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80}]}}";
-    stage.publish(&witnessed("web", "1.0.0", "").with("templates/service.yaml", service));
-    let operator = site.operator(&["--listen=127.0.0.1:0", "--secure-listen=127.0.0.1:0"]).await;
-    site.ready("policy").await;
-    stage.install("web", "web", json!({})).await;
-    stage.ready("web").await;
-    stage.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    env.publish(&witnessed("web", "1.0.0", "").with("templates/service.yaml", service));
+    let operator = platform.operator(&["--listen=127.0.0.1:0", "--secure-listen=127.0.0.1:0"]).await;
+    platform.ready("policy").await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
 
     let released = std::fs::read_to_string(root().join("tests/compat/0.1.0/metrics.txt")).unwrap();
     let mut expected = Vec::from_iter(released.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned));
@@ -299,11 +296,11 @@ async fn exported_metrics() -> BTreeMap<String, Metric> {
     expected.extend(crate::reasons::literals().into_keys().filter(is_name));
 
     let services = &operator.shared.services;
-    let runs = services.runs.of(&stage.id("web").to_string());
+    let runs = services.runs.of(&env.id("web").to_string());
     let run = runs.iter().find(|it| it.end.is_ok()).unwrap();
-    let accounts = format!("/api/v1/namespaces/{}/serviceaccounts?dryRun=All", site.namespace());
+    let accounts = format!("/api/v1/namespaces/{}/serviceaccounts?dryRun=All", platform.namespace());
     let metrics = eventually("a series of every metric", async || {
-        stage.request("POST", &accounts, &json!({"metadata": {"name": "a"}})).await.map_err(|it| it.to_string())?;
+        env.request("POST", &accounts, &json!({"metadata": {"name": "a"}})).await.map_err(|it| it.to_string())?;
         let request = axum::http::Request::get("/metrics").body(String::new()).unwrap();
         let body = services.metrics.router().oneshot(request).await.unwrap().into_body();
         let mut metrics = metrics_of_run(run);

@@ -11,8 +11,7 @@ use barbless_domain::pipeline::{App, DeletionStep};
 use barbless_domain::run::RunRecord;
 use serde_json::{Value, json};
 
-use crate::operator::eventually;
-use crate::world::{Running, World, root, stop};
+use crate::support::{TestApplication, TestEngine, eventually, root, stop};
 
 const STEPS: [DeletionStep; 7] = [
     DeletionStep::BeforeHooks,
@@ -30,20 +29,20 @@ fn miniflux() -> PackageSource {
     source
 }
 
-async fn installed(world: &World, settings: Value) -> Running {
-    world.kubernetes("1.37.0");
-    let app = world.install("reader", miniflux(), settings).await;
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
+async fn installed(engine: &TestEngine, settings: Value) -> TestApplication {
+    engine.kubernetes("1.37.0");
+    let app = engine.install("reader", miniflux(), settings).await;
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;
     app
 }
 
-fn runs(app: &Running, stage: Stage) -> Vec<Arc<RunRecord>> {
+fn runs(app: &TestApplication, stage: Stage) -> Vec<Arc<RunRecord>> {
     app.records().into_iter().filter(|record| record.trigger == Trigger::Lifecycle(stage)).collect()
 }
 
 /// The step that is written down in the object; nothing if there is no object any more.
-async fn written(app: &Running) -> Option<Option<DeletionStep>> {
+async fn written(app: &TestApplication) -> Option<Option<DeletionStep>> {
     let object = app.object("deckhouse.io/v1alpha1", "Application", app.id.name()).await?;
     let step = object.pointer("/status/deletionStep").cloned();
     Some(step.map(|step| serde_json::from_value(step).unwrap()))
@@ -52,16 +51,16 @@ async fn written(app: &Running) -> Option<Option<DeletionStep>> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down() {
     for step in STEPS {
-        let world = World::new().await;
-        let first = installed(&world, json!({"adminName": "ada"})).await;
+        let engine = TestEngine::new().await;
+        let first = installed(&engine, json!({"adminName": "ada"})).await;
         let reached = |app: &App| app.is_finished() || app.status().deletion_step >= Some(step);
-        world.cluster.delete_application(&first.id).await.unwrap();
+        engine.cluster.delete_application(&first.id).await.unwrap();
         first.wait("on its way", reached).await;
         first.handle.stop();
-        let (id, shelf) = (first.id.clone(), first.shelf.clone());
+        let (id, bundles) = (first.id.clone(), first.bundles.clone());
         drop(first);
 
-        let second = world.begin(&id, &shelf, Grants::AsAsked);
+        let second = engine.begin(&id, &bundles, Grants::AsAsked);
         let mut last = None;
         let mut gone = false;
         for _ in 0..12_000 {
@@ -85,7 +84,7 @@ async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down
         assert!(times(&before, DeletionStep::BeforeHooks), "stopped at {step:?}: {} runs before", before.len());
         assert!(times(&after, DeletionStep::AfterHooks), "stopped at {step:?}: {} runs after", after.len());
         for record in before.iter().chain(&after) {
-            let input = world.services.runs.input(record).unwrap();
+            let input = engine.services.runs.input(record).unwrap();
             assert_eq!(
                 input.settings["adminName"],
                 json!("ada"),
@@ -109,9 +108,9 @@ async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down
 #[tokio::test(flavor = "multi_thread")]
 async fn no_change_is_lost_while_the_bindings_of_an_application_begin() {
     const FEEDS: usize = 60;
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let writer = {
-        let (cluster, namespace) = (world.cluster.clone(), world.namespace().to_owned());
+        let (cluster, namespace) = (engine.cluster.clone(), engine.namespace().to_owned());
         tokio::spawn(async move {
             for number in 0..FEEDS {
                 let map = json!({
@@ -124,7 +123,7 @@ async fn no_change_is_lost_while_the_bindings_of_an_application_begin() {
             }
         })
     };
-    let app = installed(&world, json!({})).await;
+    let app = installed(&engine, json!({})).await;
     writer.await.unwrap();
     let mut missing = Vec::new();
     for _ in 0..1_200 {
@@ -145,7 +144,7 @@ async fn no_change_is_lost_while_the_bindings_of_an_application_begin() {
 /// Objects of the namespace, release records included: names, and which object of that name and which state of it that
 /// is. Without the heartbeat, which a schedule writes all the time. A record may be brought up to date: its state is left
 /// out.
-async fn objects(app: &Running) -> Vec<(String, Value, Value)> {
+async fn objects(app: &TestApplication) -> Vec<(String, Value, Value)> {
     let mut objects = Vec::new();
     for (api_version, kind) in [("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "Service"), ("apps/v1", "Deployment")] {
         for name in app.names(api_version, kind).await.into_iter().filter(|name| !name.ends_with("-heartbeat")) {
@@ -160,8 +159,8 @@ async fn objects(app: &Running) -> Vec<(String, Value, Value)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_of_an_application_that_is_as_wanted_touches_none_of_its_objects() {
-    let world = World::new().await;
-    let first = installed(&world, json!({"adminName": "ada"})).await;
+    let engine = TestEngine::new().await;
+    let first = installed(&engine, json!({"adminName": "ada"})).await;
     eventually("the object made of what an afterHelm hook found out", async || {
         let names = first.names("v1", "ConfigMap").await;
         if names.iter().any(|name| name.ends_with("-endpoint")) { Ok(()) } else { Err(names.join(" ")) }
@@ -172,7 +171,7 @@ async fn a_restart_of_an_application_that_is_as_wanted_touches_none_of_its_objec
     let before = objects(&first).await;
     for restart in 1..=2 {
         let hooks = runs(&first, Stage::AfterHelm).len();
-        let second = world.begin(&first.id, &first.shelf, Grants::AsAsked);
+        let second = engine.begin(&first.id, &first.bundles, Grants::AsAsked);
         // Runs are kept for both: the hook has run once more in this process.
         for _ in 0..1_200 {
             if runs(&second, Stage::AfterHelm).len() > hooks {
@@ -182,7 +181,7 @@ async fn a_restart_of_an_application_that_is_as_wanted_touches_none_of_its_objec
         }
         assert!(runs(&second, Stage::AfterHelm).len() > hooks, "restart {restart}: the hook does not run");
         second.ready().await;
-        world.statuses_written().await;
+        engine.statuses_written().await;
         second.ready().await;
         stop(&second.handle).await;
         assert_eq!(objects(&second).await, before, "restart {restart}");

@@ -9,8 +9,7 @@ use barbless_domain::event::Event;
 use barbless_domain::run::RunRecord;
 use serde_json::{Value, json};
 
-use crate::cli::{barbless, text};
-use crate::world::{Running, World, component, package, root};
+use crate::support::{Polling, TestApplication, TestEngine, barbless, component, package, root, text};
 
 /// Runs the program over a data folder.
 fn over(data: &Path, arguments: &[&str]) -> Output {
@@ -39,18 +38,18 @@ pub(crate) fn written(data: &Path, records: &[Arc<RunRecord>]) {
 }
 
 /// Installs a package of the examples under its own name.
-pub(crate) async fn example(world: &World, name: &str, settings: Value) -> Running {
-    world.kubernetes("1.37.0");
+pub(crate) async fn example(engine: &TestEngine, name: &str, settings: Value) -> TestApplication {
+    engine.kubernetes("1.37.0");
     let source = barbless::bundle::read(&root().join("examples").join(name)).unwrap();
-    let app = world.install(name, source, settings).await;
-    world.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
+    let app = engine.install(name, source, settings).await;
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;
     app
 }
 
 /// The demonstration lives its life, with a user whose list of feeds is large and whose log line is nasty.
 async fn filled(data: &Path) {
-    let world = World::with_runs(RunLog::open(data).unwrap()).await;
+    let engine = TestEngine::with_runs(RunLog::open(data).unwrap()).await;
     for number in 0..6 {
         // Not http, so it is left out of the values; the snapshot has it all the same.
         let map = json!({
@@ -58,16 +57,16 @@ async fn filled(data: &Path) {
             "metadata": {"name": format!("large-{number}"), "labels": {"miniflux.example.com/feeds": "true"}},
             "data": {"large": "x".repeat(800_000), "feed": format!("https://feeds.example.com/{number}.xml")},
         });
-        world.cluster.apply_object("a-user", world.namespace(), &map).await.unwrap();
+        engine.cluster.apply_object("a-user", engine.namespace(), &map).await.unwrap();
     }
-    let app = example(&world, "miniflux", json!({})).await;
+    let app = example(&engine, "miniflux", json!({})).await;
     beat(&app).await;
     app.delete().await;
     // A hook that fails holds up its queue, so each has an application of its own.
     for (name, hook) in [("hostile", "panics"), ("refused", "asks-for-another-namespace")] {
         let mut hostile = package(name);
         hostile.insert("hooks/hostile.wasm", component("tests/guests/hostile.wasm")).unwrap();
-        let app = world.install(name, hostile, json!({})).await;
+        let app = engine.install(name, hostile, json!({})).await;
         app.ready().await;
         let record = app.run(hook).await;
         written(data, &[record]);
@@ -75,15 +74,13 @@ async fn filled(data: &Path) {
 }
 
 /// The heartbeat of the demonstration is due.
-pub(crate) async fn beat(app: &Running) {
+pub(crate) async fn beat(app: &TestApplication) {
     app.handle.send(Event::ScheduleDue { hook: "heartbeat".to_owned(), schedule: "beat".to_owned() }).await;
-    for _ in 0..6_000 {
-        if app.records().iter().any(|record| record.hook == "heartbeat") {
-            return;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
-    panic!("the heartbeat has not run");
+    let check = async || {
+        let has_run = app.records().iter().any(|record| record.hook == "heartbeat");
+        has_run.then_some(()).ok_or_else(|| "it has not run".to_owned())
+    };
+    Polling::every_millis(10).eventually("the heartbeat", check).await;
 }
 
 fn runs_of(list: &Value, hook: &str) -> Vec<u64> {
@@ -195,8 +192,8 @@ async fn runs_are_listed_described_and_replayed_bit_for_bit() {
 async fn runs_can_be_read_while_they_are_being_kept() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path();
-    let world = World::with_runs(RunLog::open(data).unwrap()).await;
-    let app = world.install("hostile", crate::hostile::hostile(), json!({})).await;
+    let engine = TestEngine::with_runs(RunLog::open(data).unwrap()).await;
+    let app = engine.install("hostile", crate::hostile::hostile(), json!({})).await;
     app.ready().await;
     for round in 1..=3 {
         written(data, &[app.run("well-behaved").await]);
@@ -213,9 +210,9 @@ async fn a_replay_of_a_changed_hook_shows_its_values_and_operations() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path();
     {
-        let world = World::with_runs(RunLog::open(data).unwrap()).await;
-        let minimal = example(&world, "minimal", json!({"name": "Ada"})).await;
-        let app = example(&world, "miniflux", json!({})).await;
+        let engine = TestEngine::with_runs(RunLog::open(data).unwrap()).await;
+        let minimal = example(&engine, "minimal", json!({"name": "Ada"})).await;
+        let app = example(&engine, "miniflux", json!({})).await;
         app.delete().await;
         drop(minimal);
         written(data, &app.records());
@@ -250,7 +247,7 @@ async fn secrets_of_snapshots_are_not_shown_in_logs() {
     let data = folder.path();
     let encoded = "Y29ycmVjdCBob3JzZSBiYXR0ZXJ5";
     let record = {
-        let world = World::with_runs(RunLog::open(data).unwrap()).await;
+        let engine = TestEngine::with_runs(RunLog::open(data).unwrap()).await;
         let source = package("watcher");
         let manifest = String::from_utf8(source.get("package.yaml").unwrap().to_vec()).unwrap();
         let permissions = "permissions:\n- {apiGroups: [''], kinds: [Secret], verbs: [watch]}\n";
@@ -258,23 +255,16 @@ async fn secrets_of_snapshots_are_not_shown_in_logs() {
         source.insert("hooks/scripted.wasm", component("tests/guests/scripted.wasm")).unwrap();
         let binding = "configVersion: v1\nkubernetes:\n- {name: own, apiVersion: v1, kind: Secret}\n";
         source.insert("hooks/bindings/told.yaml", binding.as_bytes().to_vec()).unwrap();
-        let app = world.install("watcher", source, json!({})).await;
+        let app = engine.install("watcher", source, json!({})).await;
         app.ready().await;
         let secret = json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"},
             "data": {"key": encoded, "short": "YWJj"},
         });
-        world.cluster.apply_object("somebody", "default", &secret).await.unwrap();
+        engine.cluster.apply_object("somebody", "default", &secret).await.unwrap();
         let logged = || app.records().into_iter().find(|it| it.log.iter().any(|line| line.message.contains("db ")));
-        let mut tries = 0;
-        let record = loop {
-            if let Some(record) = logged() {
-                break record;
-            }
-            tries += 1;
-            assert!(tries < 6_000, "the hook has logged nothing");
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        };
+        let check = async || logged().ok_or_else(|| "the hook has logged nothing".to_owned());
+        let record = Polling::every_millis(10).eventually("the log of the hook", check).await;
         written(data, &[Arc::clone(&record)]);
         record
     };

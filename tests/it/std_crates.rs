@@ -10,7 +10,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::run::{Instance, LogLevel, RunEnd, RunInput, RunOutcome};
 use serde_json::{Value, json};
 
-use crate::world::{component, root, sandbox};
+use crate::support::{component, root, sandbox};
 
 const NOW_MS: u64 = 1_800_000_000_123;
 

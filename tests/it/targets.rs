@@ -1,5 +1,5 @@
 //! Runs the integration tests in three passes, each in a process of its own: all of them on development clusters, then the
-//! scenarios (tests that start a [`Target`](crate::target::Target)) on a real control plane, and again under faults.
+//! scenarios (tests that start a [`TestCluster`](crate::support::TestCluster)) on a real control plane, and again under faults.
 //!
 //! The tests of `languages` run before these, one on each core. Those of [`CLUSTER_WIDE`] have a second control plane, and run
 //! beside the last two passes.
@@ -13,7 +13,8 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use crate::target::{BEGAN, ENDED, FAULTS, LOG, TARGET, TWICE, deletions, envtest, seed};
+use crate::support::cluster::{BEGAN, ENDED, FAULTS, LOG, TARGET, TWICE, deletions, seed};
+use crate::support::envtest;
 
 /// The modules whose scenarios run in every pass, unless a table below excludes them.
 const SCENARIOS: &[&str] = &[
@@ -51,7 +52,7 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
-        "release::hooks::h32_a_failed_hook_says_how_its_pod_ended_and_what_it_said",
+        "release::hooks::a_failed_hook_says_how_its_pod_ended_and_what_it_said",
         "reads what a Pod has written, which only a kubelet has",
     ),
     (
@@ -82,7 +83,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
         "hooks::bindings::a_rate_limit_collects_what_happens_meanwhile",
         "wants all that happened within five seconds; a watch that broke shows the rest later",
     ),
-    ("hooks::patches::a15_conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
+    ("hooks::patches::conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),
@@ -91,12 +92,12 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("operator::shards::processes::", "have faults of their own"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
-        "release::hooks::h17_a_job_that_expires_after_it_succeeded_has_succeeded",
+        "release::hooks::a_job_that_expires_after_it_succeeded_has_succeeded",
         "its Job is gone a millisecond after it ended: a watch that breaks in between never shows how",
     ),
     ("release::load::two_hundred_objects_cost_what_they_must", "counts every request"),
     (
-        "release::recovery::o34_of_two_upgrades_at_once_one_proceeds",
+        "release::recovery::of_two_upgrades_at_once_one_proceeds",
         "wants two at the same moment; a delay lets one begin after the other has ended",
     ),
 ];
@@ -124,7 +125,7 @@ fn all_passes() {
     tests.retain(|name| only.as_ref().is_none_or(|only| only.split(',').any(|prefix| name.starts_with(prefix))));
 
     // Compiled once into the shared cache, instead of by every test that finds it missing.
-    tokio::runtime::Runtime::new().unwrap().block_on(async { crate::world::sandbox().jq(".").await.unwrap() });
+    tokio::runtime::Runtime::new().unwrap().block_on(async { crate::support::sandbox().jq(".").await.unwrap() });
 
     // The compiler has a low priority and a wall-clock limit, so beside the other tests a large component would time out.
     let (compiling, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|name| name.starts_with("languages::"));

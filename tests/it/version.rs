@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use crate::cli::{barbless, text};
+use crate::support::{barbless, text};
 
 fn git(folder: &Path, line: &str) -> String {
     let output = Command::new("git")

@@ -5,8 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::{PERMISSIONS, PRIVILEGED, chart, pack, write};
-use crate::cli::{barbless, text};
-use crate::world::component;
+use crate::support::{barbless, component, text};
 
 const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: kites.example.com}\n\
                spec: {group: example.com, scope: Namespaced, names: {kind: Kite, plural: kites}, \

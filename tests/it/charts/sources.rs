@@ -14,8 +14,8 @@ use barbless_domain::package::PackageSource;
 use serde_json::json;
 
 use super::{chart, write};
-use crate::chart_server::{ChartServer, LOGIN, archive, entry, index};
-use crate::cli::text;
+use crate::support::chart_server::{ChartServer, LOGIN, archive, entry, index};
+use crate::support::{async_barbless_command, text};
 
 /// A working folder that is also the configuration folder of Helm and Docker.
 struct Home(tempfile::TempDir);
@@ -31,7 +31,7 @@ impl Home {
 
     /// Asserts the exit code, and a text in the output or the errors.
     async fn expect(&self, line: &str, code: i32, expected: &str) {
-        let (home, mut command) = (self.0.path(), tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless")));
+        let (home, mut command) = (self.0.path(), async_barbless_command());
         command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).env("DOCKER_CONFIG", home);
         command.env("HELM_CONFIG_HOME", home).env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"));
         let output = command.output().await.unwrap();

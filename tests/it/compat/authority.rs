@@ -31,9 +31,9 @@ async fn signed_records_are_executed_by_a_rollback_and_a_deletion() {
     let operator = cluster.operator(&[]).await;
 
     cluster.api.annotate_application(&application(), ROLLBACK_TO, Some("1")).await.unwrap();
-    cluster.until("a refusal", |it| it["status"].to_string().contains("RollbackUndoesRotation")).await;
+    cluster.wait_for_application("a refusal", |it| it["status"].to_string().contains("RollbackUndoesRotation")).await;
     cluster.api.annotate_application(&application(), ROLLBACK_TO, Some("2")).await.unwrap();
-    cluster.until("the rollback", |it| it["metadata"]["annotations"][ROLLBACK_TO].is_null()).await;
+    cluster.wait_for_application("the rollback", |it| it["metadata"]["annotations"][ROLLBACK_TO].is_null()).await;
     assert_eq!(cluster.get("v1", "ConfigMap", "default.demo-config").await["data"]["word"], "first");
     assert_eq!((key().await, cluster.credentials().await), before);
     // Resuming made no revision.
@@ -59,6 +59,6 @@ async fn the_approval_lets_the_application_run_until_it_is_deleted() {
     let path = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
     let request = axum::http::Request::delete(path).body(Vec::new()).unwrap();
     barbless::app::client_of(&cluster.server).request_text(request).await.unwrap();
-    cluster.until("the revocation", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
+    cluster.wait_for_application("the revocation", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
     operator.stop().await;
 }

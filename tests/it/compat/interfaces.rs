@@ -8,6 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tower::ServiceExt as _;
 
 use super::*;
+use crate::support::async_barbless_command;
 
 /// The lines of a list, from all releases.
 fn lines(name: &str) -> BTreeSet<String> {
@@ -76,7 +77,7 @@ async fn routes_and_metrics_are_served() {
     let server = cluster.server.serve("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let (kubeconfig, log) = (cluster.state.path("kubeconfig"), cluster.state.path("log"));
     std::fs::write(&kubeconfig, server.kubeconfig(None)).unwrap();
-    let _process = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"))
+    let _process = async_barbless_command()
         .args(["operator", "--namespace=default", "--listen=127.0.0.1:0", "--lease-duration=10m"])
         .args(["--kubeconfig", &kubeconfig, "--packages", &cluster.state.path("packages"), "--config"])
         .arg(V0_1_0.fixture("operator.yaml"))

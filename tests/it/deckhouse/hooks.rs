@@ -6,9 +6,8 @@ use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::assert_run;
-use crate::cli::{barbless, text};
 use crate::modules::commands::folder;
-use crate::world::{Running, World, component, nothing, package, stop};
+use crate::support::{TestApplication, TestEngine, barbless, component, nothing, package, stop, text};
 
 const GUEST: &str = "tests/guests/program.wasm";
 const ENABLED: (&str, &str) = ("modules/values.yaml", "kioskEnabled: true");
@@ -32,7 +31,7 @@ fn application(permissions: &str, operations: &Value, contract: &str) -> Package
     source
 }
 
-async fn targets(running: &Running) -> Vec<String> {
+async fn targets(running: &TestApplication) -> Vec<String> {
     running.ready().await;
     running.records().last().unwrap().operations.iter().map(|(it, _)| it.target.name.clone()).collect()
 }
@@ -47,19 +46,19 @@ async fn a_new_application_gets_the_name_prefix_and_an_installed_one_keeps_its_n
             {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "by-client"},
         ])
     };
-    let (world, rebuilt) = (World::new().await, application(ALL_ON_CONFIG_MAPS, &operations(true), "0.1.2"));
-    world.cluster.apply_object("user", world.namespace(), &config_map("cache")).await.unwrap();
-    let new = world.install("new", rebuilt.clone(), nothing()).await;
+    let (engine, rebuilt) = (TestEngine::new().await, application(ALL_ON_CONFIG_MAPS, &operations(true), "0.1.2"));
+    engine.cluster.apply_object("user", engine.namespace(), &config_map("cache")).await.unwrap();
+    let new = engine.install("new", rebuilt.clone(), nothing()).await;
     assert_eq!(targets(&new).await, ["d8a-new-state", "d8a-new-cache", "d8a-new-full", "by-client"]);
     let names = new.names("v1", "ConfigMap").await;
     assert!(["cache", "d8a-new-state"].iter().all(|name| names.iter().any(|it| it == name)), "{names:?}");
 
-    let old = world.install("old", application(ALL_ON_CONFIG_MAPS, &operations(false), "0.1.1"), nothing()).await;
+    let old = engine.install("old", application(ALL_ON_CONFIG_MAPS, &operations(false), "0.1.1"), nothing()).await;
     let before = targets(&old).await;
     assert_eq!(before[0], "state");
     stop(&old.handle).await;
-    old.put_on_shelf(rebuilt);
-    let (runs, upgraded) = (old.records().len(), world.begin(&old.id, &old.shelf, Grants::AsAsked));
+    old.set_package(rebuilt);
+    let (runs, upgraded) = (old.records().len(), engine.begin(&old.id, &old.bundles, Grants::AsAsked));
     assert_eq!(targets(&upgraded).await, before);
     assert!(upgraded.records().len() > runs);
 }
@@ -70,8 +69,8 @@ async fn a_denial_names_all_that_the_run_lacks_and_where() {
         {"operation": "CreateOrUpdate", "object": config_map("state")},
         {"operation": "DeleteInBackground", "kind": "Secret", "name": "old"},
     ]);
-    let (world, source) = (World::new().await, application(ALL_ON_CONFIG_MAPS, &operations, "0.1.2"));
-    let running = world.install_with("shop", source, nothing(), Grants::Fixed(Grant::with(Vec::new()))).await;
+    let (engine, source) = (TestEngine::new().await, application(ALL_ON_CONFIG_MAPS, &operations, "0.1.2"));
+    let running = engine.install_with("shop", source, nothing(), Grants::Fixed(Grant::with(Vec::new()))).await;
     let failure = running.failure().await;
     assert_eq!(failure.reason, "NotGranted");
     for part in ["'create' on ConfigMap", "'patch' on ConfigMap", "operation 2", "'delete' on Secret"] {

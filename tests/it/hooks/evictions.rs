@@ -6,26 +6,26 @@ use barbless_domain::run::RunEnd;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use super::operate::{Performed, give, hooks, perform, put, site, with_hooks, write};
-use crate::world::{World, eventually};
+use super::operate::{Performed, give, hooks, perform, put, test_engine, with_hooks, write};
+use crate::support::{TestEngine, eventually};
 
 fn eviction(name: &str) -> Value {
     json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
 }
 
-async fn pod(world: &World, name: &str, labels: Value) {
+async fn pod(engine: &TestEngine, name: &str, labels: Value) {
     let spec = json!({"containers": [{"name": "c", "image": "example.com/c"}]});
     // The finalizer keeps an evicted Pod visible.
     let metadata = json!({"name": name, "labels": labels, "finalizers": ["example.com/test"]});
-    put(world, "pods", json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
+    put(engine, "pods", json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
 }
 
-async fn evict(world: &World, application: &str, object: Value) -> Performed {
+async fn evict(engine: &TestEngine, application: &str, object: Value) -> Performed {
     let source = with_hooks(hooks());
     let manifest = String::from_utf8(source.get("package.yaml").unwrap().to_vec()).unwrap();
     let source = source.with("package.yaml", &(manifest + "  - {apiGroups: [\"\"], kinds: [Pod], verbs: [delete]}\n"));
     let app =
-        world.install(application, source, json!({"operations": json!([give("create", object)]).to_string()})).await;
+        engine.install(application, source, json!({"operations": json!([give("create", object)]).to_string()})).await;
     app.ready().await;
     let record = app.run("perform").await;
     Performed { app, record }
@@ -37,11 +37,11 @@ async fn is_terminating(performed: &Performed, name: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_eviction_needs_the_permission_to_delete_and_spares_what_a_deletion_would() {
-    let world = site().await;
-    pod(&world, "own", json!({})).await;
-    pod(&world, "foreign", json!({(barbless_domain::grant::INSTANCE_LABEL): "other"})).await;
+    let engine = test_engine().await;
+    pod(&engine, "own", json!({})).await;
+    pod(&engine, "foreign", json!({(barbless_domain::grant::INSTANCE_LABEL): "other"})).await;
 
-    let denied = perform(&world, "denied", json!([give("create", eviction("own"))])).await;
+    let denied = perform(&engine, "denied", json!([give("create", eviction("own"))])).await;
     assert!(
         matches!(&denied.record.end, RunEnd::Denied { what } if what.contains("delete Pod")),
         "{}",
@@ -49,38 +49,38 @@ async fn an_eviction_needs_the_permission_to_delete_and_spares_what_a_deletion_w
     );
     let mut dry_run = eviction("own");
     dry_run["deleteOptions"] = json!({"dryRun": ["All"]});
-    assert!(matches!(evict(&world, "options", dry_run).await.record.end, RunEnd::BadOutput { .. }));
-    assert_eq!(evict(&world, "foreign", eviction("foreign")).await.reason(), "ForeignObject");
-    assert_eq!(evict(&world, "missing", eviction("missing")).await.results(), ["Unchanged"]);
+    assert!(matches!(evict(&engine, "options", dry_run).await.record.end, RunEnd::BadOutput { .. }));
+    assert_eq!(evict(&engine, "foreign", eviction("foreign")).await.reason(), "ForeignObject");
+    assert_eq!(evict(&engine, "missing", eviction("missing")).await.results(), ["Unchanged"]);
     // As `plan` sends it.
-    let preview = Cluster::new(barbless_cluster::harmless(world.cluster.client().clone()));
+    let preview = Cluster::new(barbless_cluster::harmless(engine.cluster.client().clone()));
     let operation = &denied.record.operations[0].0;
     assert_eq!(preview.perform(&denied.app.id, "test", operation, &NoJq).await, OperationResult::Done);
     assert!(!is_terminating(&denied, "own").await && !is_terminating(&denied, "foreign").await);
 
-    let evicted = evict(&world, "allowed", eviction("own")).await;
+    let evicted = evict(&engine, "allowed", eviction("own")).await;
     assert_eq!(evicted.results(), ["Done"]);
     assert!(is_terminating(&evicted, "own").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disruption_budget_refuses_an_eviction() {
-    let world = site().await;
-    pod(&world, "last", json!({"app": "db"})).await;
+    let engine = test_engine().await;
+    pod(&engine, "last", json!({"app": "db"})).await;
     let spec = json!({"minAvailable": 1, "selector": {"matchLabels": {"app": "db"}}});
     let budget =
         json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "db"}, "spec": spec});
-    write(&world, "POST", &format!("/apis/policy/v1/namespaces/{}/poddisruptionbudgets", world.namespace()), budget)
+    write(&engine, "POST", &format!("/apis/policy/v1/namespaces/{}/poddisruptionbudgets", engine.namespace()), budget)
         .await;
     // A budget does not protect a pending Pod.
-    let waiting = perform(&world, "waiting", json!([])).await;
+    let waiting = perform(&engine, "waiting", json!([])).await;
     eventually("the Pod runs", async || {
         let phase = waiting.app.object("v1", "Pod", "last").await.unwrap()["status"]["phase"].clone();
         (phase == "Running").then_some(()).ok_or_else(|| phase.to_string())
     })
     .await;
 
-    let refused = evict(&world, "refused", eviction("last")).await;
+    let refused = evict(&engine, "refused", eviction("last")).await;
     assert!(refused.record.end.to_string().contains("disruption budget"), "{}", refused.record.end);
     assert!(!is_terminating(&refused, "last").await);
 }

@@ -1,6 +1,4 @@
-//! Rows J01 to J12: what jq programs give, as filters of bindings; and how a filter that fails is told.
-
-use std::time::Duration;
+//! What jq programs give, as filters of bindings; and how a filter that fails is told.
 
 use barbless::plan::foresee;
 use barbless_domain::hook::{KubernetesBinding, Trigger, WatchEventType};
@@ -9,10 +7,9 @@ use barbless_domain::snapshot::{Projected, SnapshotStore};
 use barbless_sandbox::{JqError, JqFilter};
 use serde_json::{Value, json};
 
-use super::operate::{evaluators, hooks, put, site, with_hooks, write};
-use crate::operator::eventually;
+use super::operate::{evaluators, hooks, put, test_engine, with_hooks, write};
 use crate::plan::wish;
-use crate::world::{Running, nothing};
+use crate::support::{Polling, TestApplication, eventually, nothing};
 
 async fn filter(program: &str) -> JqFilter {
     evaluators().await.jq(program).await.unwrap_or_else(|error| panic!("{program}: {error}"))
@@ -33,20 +30,20 @@ async fn one(program: &str, input: &Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn j01_objects_are_merged() {
+async fn objects_are_merged() {
     let found = one(r#". + {"status": "active"}"#, &json!({"name": "John", "age": 30})).await;
     assert_eq!(found, json!({"name": "John", "age": 30, "status": "active"}));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn j02_a_part_of_an_object() {
+async fn a_part_of_an_object() {
     let found = one(".user.details", &json!({"user": {"name": "John", "details": {"age": 30}}})).await;
     assert_eq!(found, json!({"age": 30}));
 }
 
 /// Two outputs; that a snapshot has them as a list is [`a_snapshot_has_what_the_filter_gives`].
 #[tokio::test(flavor = "multi_thread")]
-async fn j03_a_program_may_give_several_outputs() {
+async fn a_program_may_give_several_outputs() {
     let input = json!({"users": [{"name": "John"}, {"name": "Jane"}]});
     let found = outputs(r#".users[] | . + {"status": "active"}"#, &input.to_string()).await;
     assert_eq!(
@@ -57,7 +54,7 @@ async fn j03_a_program_may_give_several_outputs() {
 
 /// In a package: [`a_program_that_is_none_is_told_with_its_place_when_the_package_is_loaded`].
 #[tokio::test(flavor = "multi_thread")]
-async fn j04_what_is_no_program_is_an_error() {
+async fn what_is_no_program_is_an_error() {
     for program in ["invalid syntax", ". | invalid_function", ""] {
         let error = evaluators().await.jq(program).await.err().unwrap_or_else(|| panic!("{program:?} is taken"));
         assert_eq!(error.reason(), "JqBadProgram", "{program}: {error}");
@@ -65,18 +62,18 @@ async fn j04_what_is_no_program_is_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn j05_what_is_not_there_is_null() {
+async fn what_is_not_there_is_null() {
     assert_eq!(one(".nonexistent", &json!({"name": "John"})).await, Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn j06_null_is_an_input() {
+async fn null_is_an_input() {
     assert_eq!(one(".", &Value::Null).await, Value::Null);
 }
 
 /// Upstream has values that cannot be written as JSON. Here an input is text, so it is text that is no JSON.
 #[tokio::test(flavor = "multi_thread")]
-async fn j07_an_input_that_is_no_json_is_an_error() {
+async fn an_input_that_is_no_json_is_an_error() {
     for (program, input) in [(".a", "{\"a\": }"), (".a", "{\"a\": 1} x"), (". + 1", "NaN?"), (".", "")] {
         let error = filter(program).await.apply(input.as_bytes()).unwrap_err();
         assert_eq!(error.reason(), "JqBadInput", "{input}: {error}");
@@ -86,7 +83,7 @@ async fn j07_an_input_that_is_no_json_is_an_error() {
 
 /// An input is text and each evaluation reads it anew: there is nothing that a program could change for the next.
 #[tokio::test(flavor = "multi_thread")]
-async fn j08_a_program_does_not_change_its_input() {
+async fn a_program_does_not_change_its_input() {
     let filter = filter(".a.b = 1 | .a").await;
     let input = json!({"a": {"c": 2}});
     for _ in 0..2 {
@@ -97,7 +94,7 @@ async fn j08_a_program_does_not_change_its_input() {
 
 /// What a filter gives is compared; an object of which nothing else changed is no change.
 #[tokio::test(flavor = "multi_thread")]
-async fn j09_only_another_result_is_a_change() {
+async fn only_another_result_is_a_change() {
     let program = ".metadata.name";
     let pod = |name: &str, ip: &str| json!({"metadata": {"name": name}, "status": {"podIP": ip}});
     let binding: KubernetesBinding = serde_json::from_value(json!({
@@ -123,7 +120,7 @@ async fn j09_only_another_result_is_a_change() {
 
 /// Upstream compiles a program or interprets it anew; here there is the evaluator and the shortcut for plain programs.
 #[tokio::test(flavor = "multi_thread")]
-async fn j10_both_ways_of_evaluation_give_the_same_bytes() {
+async fn both_ways_of_evaluation_give_the_same_bytes() {
     let input = r#"{"metadata":{"name":"a","labels":{"z":"1","b":"é\u0000"}},"spec":{"n":[1,-0,2e3,9007199254740993],"none":null}}"#;
     for program in [".metadata", "{a: .metadata.labels, b: [.spec.n, .spec.none.deep]}", ".metadata.labels[\"z\"]", "."]
     {
@@ -135,7 +132,7 @@ async fn j10_both_ways_of_evaluation_give_the_same_bytes() {
 /// Upstream, `halt` gives what came before it. Here it does not exist: no program ends the process, or an evaluation in
 /// the middle. What came before an error is given up.
 #[tokio::test(flavor = "multi_thread")]
-async fn j11_none_several_and_errors() {
+async fn none_several_and_errors() {
     assert_eq!(outputs("empty", "{}").await, Ok(vec![]));
     assert_eq!(outputs(".a, .b", r#"{"a": 1, "b": 2}"#).await, Ok(vec![json!(1), json!(2)]));
     let error = evaluators().await.jq("1, halt").await.unwrap_err();
@@ -146,7 +143,7 @@ async fn j11_none_several_and_errors() {
 
 /// The bytes stay as they are, so that what was kept before an update of the host is not taken for a change.
 #[tokio::test(flavor = "multi_thread")]
-async fn j12_the_bytes_of_a_result_are_fixed() {
+async fn the_bytes_of_a_result_are_fixed() {
     for (input, expected) in [
         // Upstream has no bound on integers, jq loses what is beyond 2^53; here it is 64 bits.
         ("9007199254740993", "9007199254740993"),
@@ -175,28 +172,24 @@ fn question(name: &str, question: &str, parts: Option<&str>) -> Value {
 }
 
 /// What the hook set last, once it is as expected.
-async fn settles(app: &Running, pointer: &str, expected: &Value) {
-    let mut found = None;
-    for _ in 0..6_000 {
+async fn settles(app: &TestApplication, pointer: &str, expected: &Value) {
+    let check = async || {
         let records = app.records();
         let last = records.iter().rfind(|record| record.hook == "filtered" && record.end.is_ok());
         let set = last.and_then(|record| record.values.iter().find(|change| change.pointer == pointer));
-        found = set.and_then(|change| change.value.clone());
-        if found.as_ref() == Some(expected) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("{pointer} is {found:?} and not {expected}");
+        let found = set.and_then(|change| change.value.as_ref());
+        if found == Some(expected) { Ok(()) } else { Err(format!("it is {found:?}")) }
+    };
+    Polling::every_millis(10).eventually(&format!("{pointer} to be {expected}"), check).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_has_what_the_filter_gives() {
-    let world = site().await;
+    let engine = test_engine().await;
     for object in [question("one", "41", Some("a,b")), question("two", "1", None), question("three", "2", Some("c"))] {
-        put(&world, "configmaps", object).await;
+        put(&engine, "configmaps", object).await;
     }
-    let app = world.install("filters", with_hooks(hooks()), nothing()).await;
+    let app = engine.install("filters", with_hooks(hooks()), nothing()).await;
     app.ready().await;
     let answer = |name: &str, answer: i32| json!({"name": name, "answer": answer});
     settles(&app, "/internal/answers", &json!([answer("one", 42), answer("three", 3), answer("two", 2)])).await;
@@ -206,24 +199,24 @@ async fn a_snapshot_has_what_the_filter_gives() {
     // A change that no filter shows runs nothing; one that a filter shows does.
     let runs = || app.records().iter().filter(|record| record.hook == "filtered").count();
     let before = runs();
-    let path = format!("/api/v1/namespaces/{}/configmaps/two", world.namespace());
-    write(&world, "PATCH", &path, json!({"data": {"other": "x"}})).await;
-    write(&world, "PATCH", &path, json!({"data": {"question": "5"}})).await;
+    let path = format!("/api/v1/namespaces/{}/configmaps/two", engine.namespace());
+    write(&engine, "PATCH", &path, json!({"data": {"other": "x"}})).await;
+    write(&engine, "PATCH", &path, json!({"data": {"question": "5"}})).await;
     settles(&app, "/internal/answers", &json!([answer("one", 42), answer("three", 3), answer("two", 6)])).await;
     assert_eq!(runs(), before + 1);
     app.delete().await;
 }
 
-/// Upstream keeps the old entry [Q18]. Here the binding is not synchronised, with the reason, until it is whole again; a
+/// Upstream keeps the old entry. Here the binding is not synchronised, with the reason, until it is whole again; a
 /// deletion takes the object out without asking the filter.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion() {
-    let world = site().await;
-    put(&world, "configmaps", question("one", "41", None)).await;
-    let app = world.install("filters", with_hooks(hooks()), nothing()).await;
+    let engine = test_engine().await;
+    put(&engine, "configmaps", question("one", "41", None)).await;
+    let app = engine.install("filters", with_hooks(hooks()), nothing()).await;
     app.ready().await;
-    put(&world, "configmaps", question("bad", "no number", None)).await;
-    let namespace = world.namespace();
+    put(&engine, "configmaps", question("bad", "no number", None)).await;
+    let namespace = engine.namespace();
     let expected = format!(
         "the filter failed for {namespace}/bad: the jq program failed: string (\"no number\") cannot be parsed as a number"
     );
@@ -233,7 +226,7 @@ async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion(
     };
     app.wait("told of the filter", told).await;
     // Nothing runs on a snapshot that cannot be trusted, whichever binding has changed.
-    put(&world, "configmaps", question("more", "1", None)).await;
+    put(&engine, "configmaps", question("more", "1", None)).await;
     let is_of_more =
         |trigger: &Trigger| matches!(trigger, Trigger::Events(changes) if changes.iter().any(|it| it.name == "more"));
     let due = |app: &App| {
@@ -248,7 +241,7 @@ async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion(
     app.run("perform").await;
     assert!(due(&app.handle.state()).is_some(), "it is still waiting");
     assert!(!app.records().iter().any(|record| is_of_more(&record.trigger)));
-    write(&world, "DELETE", &format!("/api/v1/namespaces/{namespace}/configmaps/bad"), json!({})).await;
+    write(&engine, "DELETE", &format!("/api/v1/namespaces/{namespace}/configmaps/bad"), json!({})).await;
     // It is whole again after a pause, and then the hook runs by itself.
     app.ready().await;
     settles(&app, "/internal/names", &json!(["more", "one"])).await;
@@ -258,15 +251,15 @@ async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plan_names_the_object_that_the_filter_cannot_take() {
-    let world = site().await;
-    put(&world, "configmaps", question("bad", "no number", None)).await;
-    let wish = wish(&world, "filters", &with_hooks(hooks()), nothing());
-    let client = world.cluster.client().clone();
-    let report = foresee(client, world.services.sandbox.clone(), &wish).await.unwrap_err();
+    let engine = test_engine().await;
+    put(&engine, "configmaps", question("bad", "no number", None)).await;
+    let wish = wish(&engine, "filters", &with_hooks(hooks()), nothing());
+    let client = engine.cluster.client().clone();
+    let report = foresee(client, engine.services.sandbox.clone(), &wish).await.unwrap_err();
     assert_eq!(report.code, "BindingNotSynchronised");
     let expected =
         "the filter failed for default/bad: the jq program failed: string (\"no number\") cannot be parsed as a number";
-    let expected = expected.replace("default", world.namespace());
+    let expected = expected.replace("default", engine.namespace());
     assert!(report.message.contains(&expected), "{report:?}");
     assert!(
         report.hint.as_ref().is_some_and(|hint| hint.contains("fix the filter to handle this object")),
@@ -299,8 +292,8 @@ async fn a_program_that_is_none_is_told_with_its_place_when_the_package_is_loade
         ("tonumber + 1", "env | length", "binding 'answers': the jq program is invalid at line 1, column 50"),
         ("split(\",\")[]", "split(\",\")[|", "filtered.bindings[1].filter: binding 'parts': the jq program is invalid"),
     ] {
-        let world = site().await;
-        let app = world.install("broken", with_hooks(with_program(program, other)), nothing()).await;
+        let engine = test_engine().await;
+        let app = engine.install("broken", with_hooks(with_program(program, other)), nothing()).await;
         let failure = app.failure().await;
         assert_eq!(failure.reason, "JqBadProgram", "{failure:?}");
         assert!(failure.message.contains(message), "{failure:?}");
@@ -311,14 +304,14 @@ async fn a_program_that_is_none_is_told_with_its_place_when_the_package_is_loade
 /// The same where the program stands in a configuration of shell-operator.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_that_is_none_is_told_with_its_line_in_the_configuration() {
-    let world = site().await;
+    let engine = test_engine().await;
     let binding = |name: &str, program: &str| {
         format!("- {{name: {name}, apiVersion: v1, kind: ConfigMap, jqFilter: {program}}}\n")
     };
     let bindings = [binding("answers", "\".x\""), binding("parts", "\".a |\""), binding("names", "\".y\"")].concat();
     let source = with_hooks(hooks())
         .with("hooks/bindings/filtered.yaml", &format!("configVersion: v1\nkubernetes:\n{bindings}"));
-    let app = world.install("broken", source, nothing()).await;
+    let app = engine.install("broken", source, nothing()).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "JqBadProgram", "{failure:?}");
     let expected = "hooks/bindings/filtered.yaml:4";
@@ -328,13 +321,13 @@ async fn a_program_that_is_none_is_told_with_its_line_in_the_configuration() {
 /// An endless filter costs one second of one processor for each object, and nobody else anything.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endless_filter_is_ended_and_does_not_hold_up_its_neighbour() {
-    let world = site().await;
-    put(&world, "configmaps", question("one", "41", None)).await;
+    let engine = test_engine().await;
+    put(&engine, "configmaps", question("one", "41", None)).await;
     let program = "{name: .metadata.name, answer: (.data.question | tonumber + 1)}";
     let endless = with_program(program, &format!("{:<1$}", "def f: f; f", program.len()));
-    let app = world.install("endless", with_hooks(endless), nothing()).await;
+    let app = engine.install("endless", with_hooks(endless), nothing()).await;
     app.wait("started", |app| !app.is_idle()).await;
-    let good = world.install("good", with_hooks(hooks()), nothing()).await;
+    let good = engine.install("good", with_hooks(hooks()), nothing()).await;
     good.ready().await;
     settles(&good, "/internal/answers", &json!([{"name": "one", "answer": 42}])).await;
     let state = app.handle.state();

@@ -7,7 +7,7 @@ use barbless_sandbox::Sandbox;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-use crate::world::{Running, World, component, package, sandbox};
+use crate::support::{TestApplication, TestEngine, component, package, sandbox};
 
 /// A sandbox whose evaluator is there. Compiling it takes longer than these tests wait for anything else: once for all of
 /// them, and the cache of compiled components, which all sandboxes share, has it from then on.
@@ -22,9 +22,9 @@ pub(super) async fn evaluators() -> &'static Sandbox {
 }
 
 /// A cluster and a sandbox of a test.
-pub(super) async fn site() -> World {
+pub(super) async fn test_engine() -> TestEngine {
     evaluators().await;
-    World::new().await
+    TestEngine::new().await
 }
 
 /// The component of the tests of operations and filters.
@@ -59,7 +59,7 @@ pub(super) fn with_hooks(hooks: Vec<u8>) -> PackageSource {
 
 /// How a run with these operations ended.
 pub(super) struct Performed {
-    pub(super) app: Running,
+    pub(super) app: TestApplication,
     pub(super) record: std::sync::Arc<RunRecord>,
 }
 
@@ -91,37 +91,37 @@ impl Performed {
 }
 
 /// Data of a ConfigMap; null if there is none.
-pub(super) async fn data(app: &Running, name: &str) -> Value {
+pub(super) async fn data(app: &TestApplication, name: &str) -> Value {
     app.object("v1", "ConfigMap", name).await.map_or(Value::Null, |object| object["data"].clone())
 }
 
 /// Installs an application that does nothing yet.
-pub(super) async fn ready(world: &World, name: &str, operations: &Value) -> Running {
+pub(super) async fn ready(engine: &TestEngine, name: &str, operations: &Value) -> TestApplication {
     let settings = json!({"operations": operations.to_string()});
-    let app = world.install(name, with_hooks(hooks()), settings).await;
+    let app = engine.install(name, with_hooks(hooks()), settings).await;
     app.ready().await;
     app
 }
 
 /// Runs a hook that asks for these operations, as an application of this name.
-pub(super) async fn perform(world: &World, name: &str, operations: Value) -> Performed {
-    let app = ready(world, name, &operations).await;
+pub(super) async fn perform(engine: &TestEngine, name: &str, operations: Value) -> Performed {
+    let app = ready(engine, name, &operations).await;
     let record = app.run("perform").await;
     Performed { app, record }
 }
 
 /// A ConfigMap that somebody has made.
-pub(super) async fn made(world: &World, name: &str, data: Value) {
-    put(world, "configmaps", config_map(name, data)).await;
+pub(super) async fn made(engine: &TestEngine, name: &str, data: Value) {
+    put(engine, "configmaps", config_map(name, data)).await;
 }
 
 /// Makes an object of the core group in the namespace of all applications.
-pub(super) async fn put(world: &World, plural: &str, object: Value) {
-    write(world, "POST", &format!("/api/v1/namespaces/{}/{plural}", world.namespace()), object).await;
+pub(super) async fn put(engine: &TestEngine, plural: &str, object: Value) {
+    write(engine, "POST", &format!("/api/v1/namespaces/{}/{plural}", engine.namespace()), object).await;
 }
 
 /// Sends a request to the API.
-pub(super) async fn write(world: &World, method: &str, path: &str, body: Value) {
+pub(super) async fn write(engine: &TestEngine, method: &str, path: &str, body: Value) {
     let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     let request = axum::http::Request::builder()
         .method(method)
@@ -129,7 +129,7 @@ pub(super) async fn write(world: &World, method: &str, path: &str, body: Value) 
         .header("content-type", kind)
         .body(serde_json::to_vec(&body).unwrap())
         .unwrap();
-    world.cluster.client().request::<Value>(request).await.unwrap();
+    engine.cluster.client().request::<Value>(request).await.unwrap();
 }
 
 /// A ConfigMap as operations write it.

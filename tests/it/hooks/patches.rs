@@ -1,26 +1,26 @@
-//! Rows A01 to A17 and P01 to P09: what a hook asks for, and what becomes of it in the cluster.
+//! What a hook asks for, and what becomes of it in the cluster.
 //!
-//! In shell-operator operations are text in a file; here they are calls with typed arguments, so what the rows say about
-//! files, documents and text in text cannot happen. Each such row says so and tests what is nearest.
+//! In shell-operator operations are text in a file; here they are calls with typed arguments, so errors in files,
+//! documents and nested text cannot happen. The tests check the nearest equivalent.
 //!
-//! Upstream carries on after an operation that failed; here it stops the rest ([`a13_what_comes_after_a_failure_is_not_tried`]).
+//! Upstream carries on after an operation that failed; here it stops the rest ([`what_comes_after_a_failure_is_not_tried`]).
 
 use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::run::RunEnd;
 use serde_json::{Value, json};
 
-use super::operate::{config_map, data, give, if_there, made, on, perform, put, ready, site, write};
-use crate::world::World;
+use super::operate::{config_map, data, give, if_there, made, on, perform, put, ready, test_engine, write};
+use crate::support::TestEngine;
 
 /// Each case in an application of its own: name, operations, what becomes of them, and the data that a ConfigMap named
 /// like the case has in the end. Those that `exist` have `{foo: bar}` before.
 async fn check(cases: Vec<(&str, bool, Value, &[&str], Value)>) {
-    let world = site().await;
+    let engine = test_engine().await;
     for (name, exists, operations, expected, left) in cases {
         if exists {
-            made(&world, name, json!({"foo": "bar"})).await;
+            made(&engine, name, json!({"foo": "bar"})).await;
         }
-        let performed = perform(&world, &format!("app-{name}"), operations).await;
+        let performed = perform(&engine, &format!("app-{name}"), operations).await;
         let mut results = performed.results();
         if let Some(failed) = results.iter_mut().find(|result| **result == "Failed") {
             *failed = performed.reason();
@@ -44,7 +44,7 @@ fn both() -> Value {
 
 /// Upstream takes the patch as a map, as YAML and as JSON text. Here it is JSON by type.
 #[tokio::test(flavor = "multi_thread")]
-async fn a01_and_a02_merge_patches() {
+async fn merge_patches() {
     let patch = |name: &str| on("merge-patch", name, json!({"data": {"baz": "quux"}}));
     check(vec![
         ("a01", true, json!([patch("a01")]), &["Done"], both()),
@@ -55,9 +55,9 @@ async fn a01_and_a02_merge_patches() {
     .await;
 }
 
-/// As A01, upstream also takes text.
+/// Upstream also accepts the patch as text.
 #[tokio::test(flavor = "multi_thread")]
-async fn a03_and_a04_json_patches() {
+async fn json_patches() {
     let patch = |name: &str| on("json-patch", name, json!([{"op": "add", "path": "/data/baz", "value": "quux"}]));
     check(vec![
         ("a03", true, json!([patch("a03")]), &["Done"], both()),
@@ -68,7 +68,7 @@ async fn a03_and_a04_json_patches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a05_jq_patches() {
+async fn jq_patches() {
     let patch = |name: &str| on("jq-patch", name, json!(".data.baz = \"quux\""));
     let with = |name: &str, program: &str| json!([on("jq-patch", name, json!(program))]);
     let untouched = || json!({"foo": "bar"});
@@ -107,7 +107,7 @@ async fn a05_jq_patches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a06_to_a11_creations() {
+async fn creations() {
     let all = |verb: &str, name: &str, data: Value| json!([give(verb, config_map(name, data))]);
     let baz = || json!({"baz": "quux"});
     check(vec![
@@ -127,7 +127,7 @@ async fn a06_to_a11_creations() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a12_deletions() {
+async fn deletions() {
     let delete = |name: &str, how: &str| json!([on("delete", name, json!(how))]);
     check(vec![
         ("a12-foreground", true, delete("a12-foreground", "foreground"), &["Done"], Value::Null),
@@ -141,67 +141,67 @@ async fn a12_deletions() {
 /// Upstream goes on after a failure and tells of all of them. Here an operation that fails stops those after it: a hook
 /// may rely on the order it asked for, and the retry does all of it again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a13_what_comes_after_a_failure_is_not_tried() {
+async fn what_comes_after_a_failure_is_not_tried() {
     let operations =
         json!([on("merge-patch", "nothing", json!({"data": {}})), give("create", config_map("a13", json!({}))),]);
     check(vec![("a13", false, operations, &["NotFound", "Skipped"], Value::Null)]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a14_a_jq_patch_that_changes_nothing_writes_nothing() {
-    let world = site().await;
-    made(&world, "a14", json!({"foo": "bar"})).await;
+async fn a_jq_patch_that_changes_nothing_writes_nothing() {
+    let engine = test_engine().await;
+    made(&engine, "a14", json!({"foo": "bar"})).await;
     let same = [".", ".data.foo = \"bar\"", "del(.metadata.managedFields)", ".data |= with_entries(.)"];
     let operations: Vec<Value> = same.iter().map(|program| on("jq-patch", "a14", json!(program))).collect();
-    let app = ready(&world, "app-a14", &json!(operations)).await;
-    world.api.clear_journal();
+    let app = ready(&engine, "app-a14", &json!(operations)).await;
+    engine.api.clear_journal();
     let record = app.run("perform").await;
     assert!(record.end.is_ok(), "{}", record.end);
-    let journal = world.api.journal();
+    let journal = engine.api.journal();
     let asked: Vec<_> = journal.iter().filter(|request| request.name == "a14").map(|request| request.verb).collect();
     assert_eq!(asked, ["get"; 4], "it is read each time and never written");
 }
 
 /// Upstream makes 4 attempts; here it is 8, for all operations that replace an object.
 #[tokio::test(flavor = "multi_thread")]
-async fn a15_conflicts_are_repeated_and_not_for_ever() {
+async fn conflicts_are_repeated_and_not_for_ever() {
     for (name, verb) in [("a15-update", "create-or-update"), ("a15-jq", "jq-patch")] {
-        let world = site().await;
-        made(&world, name, json!({"foo": "bar"})).await;
+        let engine = test_engine().await;
+        made(&engine, name, json!({"foo": "bar"})).await;
         let operation = match verb {
             "jq-patch" => on(verb, name, json!(".data = {baz: \"quux\"}")),
             _ => give(verb, config_map(name, json!({"baz": "quux"}))),
         };
-        let app = ready(&world, &format!("app-{name}"), &json!([operation])).await;
+        let app = ready(&engine, &format!("app-{name}"), &json!([operation])).await;
         let updates = |status: u16| {
-            let journal = world.api.journal();
+            let journal = engine.api.journal();
             journal.iter().filter(|it| it.name == name && it.verb == "update" && it.status == Some(status)).count()
         };
         // The faults are for the hook, and not for the status of its application.
         app.ready().await;
-        world.statuses_written().await;
-        world.api.clear_journal();
-        world.api.inject(Fault::refuse(Scope::Writes, 409, 3));
+        engine.statuses_written().await;
+        engine.api.clear_journal();
+        engine.api.inject(Fault::refuse(Scope::Writes, 409, 3));
         let record = app.run("perform").await;
         assert!(record.end.is_ok(), "{name}: {}", record.end);
         assert_eq!(data(&app, name).await, json!({"baz": "quux"}));
         assert!(updates(409) >= 1 && updates(200) == 1, "{name}: it was tried again");
 
         write(
-            &world,
+            &engine,
             "PATCH",
-            &format!("/api/v1/namespaces/{}/configmaps/{name}", world.namespace()),
+            &format!("/api/v1/namespaces/{}/configmaps/{name}", engine.namespace()),
             json!({"data": {"baz": "old"}}),
         )
         .await;
         app.ready().await;
-        world.statuses_written().await;
-        world.api.clear_journal();
+        engine.statuses_written().await;
+        engine.api.clear_journal();
         let always =
             Fault { scope: Scope::Writes, passed: 0, times: None, effect: Effect::Refuse(409), performed: false };
-        world.api.inject(always);
+        engine.api.inject(always);
         let record = app.run("perform").await;
-        world.api.heal();
+        engine.api.heal();
         assert!(matches!(&record.end, RunEnd::OperationRefused { what } if what.contains("8 times")), "{}", record.end);
         assert_eq!((updates(409), updates(200)), (8, 0), "{name}");
         assert_eq!(data(&app, name).await, json!({"baz": "old"}));
@@ -211,12 +211,12 @@ async fn a15_conflicts_are_repeated_and_not_for_ever() {
 /// Upstream waits 20 s for the object to go and then fails. Here a deletion is asked for and not waited for, so that a slow
 /// finalizer holds nobody up; a hook that needs to know watches the object.
 #[tokio::test(flavor = "multi_thread")]
-async fn a16_a_deletion_does_not_wait_for_finalizers() {
-    let world = site().await;
+async fn a_deletion_does_not_wait_for_finalizers() {
+    let engine = test_engine().await;
     let mut object = config_map("a16", json!({}));
     object["metadata"]["finalizers"] = json!(["example.com/slow"]);
-    put(&world, "configmaps", object).await;
-    let performed = perform(&world, "app-a16", json!([on("delete", "a16", json!("foreground"))])).await;
+    put(&engine, "configmaps", object).await;
+    let performed = perform(&engine, "app-a16", json!([on("delete", "a16", json!("foreground"))])).await;
     assert_eq!(performed.results(), ["Done"]);
     assert!(performed.record.usage.wall_us < 10_000_000);
     let left = performed.app.object("v1", "ConfigMap", "a16").await.unwrap();
@@ -224,19 +224,19 @@ async fn a16_a_deletion_does_not_wait_for_finalizers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a17_a_jq_patch_of_a_status_reads_the_object_and_writes_its_status() {
-    let world = site().await;
+async fn a_jq_patch_of_a_status_reads_the_object_and_writes_its_status() {
+    let engine = test_engine().await;
     let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "a17"}, "spec": {"hard": {"pods": "5"}}});
-    put(&world, "resourcequotas", quota).await;
+    put(&engine, "resourcequotas", quota).await;
     let program = ".status.used = .spec.hard | .spec.hard.pods = \"99\"";
     let mut operation = on("jq-patch", "a17", json!(program));
     operation["target"]["kind"] = json!("ResourceQuota");
     operation["subresource"] = json!("status");
-    let app = ready(&world, "app-a17", &json!([operation])).await;
-    world.api.clear_journal();
+    let app = ready(&engine, "app-a17", &json!([operation])).await;
+    engine.api.clear_journal();
     let record = app.run("perform").await;
     assert!(record.end.is_ok(), "{}", record.end);
-    let journal = world.api.journal();
+    let journal = engine.api.journal();
     let asked = journal.iter().filter(|it| it.name == "a17").map(|it| (it.verb, it.subresource.as_str()));
     assert_eq!(asked.collect::<Vec<_>>(), [("get", ""), ("update", "status")]);
     let quota = app.object("v1", "ResourceQuota", "a17").await.unwrap();
@@ -245,15 +245,15 @@ async fn a17_a_jq_patch_of_a_status_reads_the_object_and_writes_its_status() {
 
 /// How a run with these operations ends (the sandbox counts operations from 0), with nothing done if it is refused.
 async fn ends(name: &str, operations: Value) -> (String, Vec<String>) {
-    ends_in(&site().await, name, operations).await
+    ends_in(&test_engine().await, name, operations).await
 }
 
-async fn ends_in(world: &World, name: &str, operations: Value) -> (String, Vec<String>) {
-    made(world, "there", json!({"foo": "bar"})).await;
-    let app = ready(world, name, &operations).await;
-    world.api.clear_journal();
+async fn ends_in(engine: &TestEngine, name: &str, operations: Value) -> (String, Vec<String>) {
+    made(engine, "there", json!({"foo": "bar"})).await;
+    let app = ready(engine, name, &operations).await;
+    engine.api.clear_journal();
     let record = app.run("perform").await;
-    let journal = world.api.journal();
+    let journal = engine.api.journal();
     let own = |name: &&str| *name != format!("{}-config", app.id.name());
     let writes = journal.iter().filter(|it| it.is_write() && it.resource == "configmaps");
     let names = writes.map(|it| it.name.as_str()).filter(own).map(str::to_owned).collect();
@@ -263,18 +263,18 @@ async fn ends_in(world: &World, name: &str, operations: Value) -> (String, Vec<S
 /// Upstream ignores the namespace key of the operation and takes that of the object. Here the object may name its
 /// namespace if it is that of the application, and may leave it out.
 #[tokio::test(flavor = "multi_thread")]
-async fn p01_objects_may_name_the_namespace() {
-    let world = site().await;
+async fn objects_may_name_the_namespace() {
+    let engine = test_engine().await;
     let mut with = config_map("p01-a", json!({}));
-    with["metadata"]["namespace"] = json!(world.namespace());
+    with["metadata"]["namespace"] = json!(engine.namespace());
     let mut other = config_map("p01-b", json!({}));
-    other["metadata"]["namespace"] = json!(world.namespace());
-    let (end, made) = ends_in(&world, "p01", json!([give("create", with), give("create-or-update", other)])).await;
+    other["metadata"]["namespace"] = json!(engine.namespace());
+    let (end, made) = ends_in(&engine, "p01", json!([give("create", with), give("create-or-update", other)])).await;
     assert_eq!((end.as_str(), made.len()), ("succeeded", 2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn p02_an_operation_without_an_object_is_refused() {
+async fn an_operation_without_an_object_is_refused() {
     for verb in ["create", "create-or-update"] {
         let operations = json!([give("apply", config_map("p02", json!({}))), give(verb, Value::Null)]);
         let (end, made) = ends("p02", operations).await;
@@ -284,20 +284,20 @@ async fn p02_an_operation_without_an_object_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn p03_deletions_of_each_kind_may_name_the_namespace() {
-    let world = site().await;
+async fn deletions_of_each_kind_may_name_the_namespace() {
+    let engine = test_engine().await;
     let delete = |how: &str| {
         let mut operation = on("delete", &format!("p03-{how}"), json!(how));
-        operation["target"]["namespace"] = json!(world.namespace());
+        operation["target"]["namespace"] = json!(engine.namespace());
         operation
     };
     let operations = json!([delete("foreground"), delete("background"), delete("orphan")]);
-    assert_eq!(ends_in(&world, "p03", operations).await.0, "succeeded");
+    assert_eq!(ends_in(&engine, "p03", operations).await.0, "succeeded");
 }
 
 /// Upstream finds the version of a kind without `apiVersion` by discovery. Here it is an error, like a missing kind or name.
 #[tokio::test(flavor = "multi_thread")]
-async fn p04_one_bad_target_refuses_all_operations() {
+async fn one_bad_target_refuses_all_operations() {
     for field in ["apiVersion", "kind", "name"] {
         let mut bad = on("delete", "there", json!("background"));
         bad["target"][field] = json!("");
@@ -308,7 +308,7 @@ async fn p04_one_bad_target_refuses_all_operations() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn p05_the_three_kinds_of_patches() {
+async fn the_three_kinds_of_patches() {
     let operations = json!([
         on("jq-patch", "there", json!(".data.a = \"1\"")),
         on("merge-patch", "there", json!({"data": {"b": "2"}})),
@@ -320,7 +320,7 @@ async fn p05_the_three_kinds_of_patches() {
 
 /// The word of an operation is a function of the contract here, so a wrong one does not compile.
 #[tokio::test(flavor = "multi_thread")]
-async fn p06_patches_without_a_body_are_refused() {
+async fn patches_without_a_body_are_refused() {
     for (verb, with, message) in [
         ("jq-patch", json!(""), "the jq program is empty"),
         ("merge-patch", json!(null), "the patch is not a JSON object"),
@@ -335,7 +335,7 @@ async fn p06_patches_without_a_body_are_refused() {
 
 /// Upstream wants a value in the first step, whatever it is.
 #[tokio::test(flavor = "multi_thread")]
-async fn p07_a_removal_needs_no_value() {
+async fn a_removal_needs_no_value() {
     let (end, written) =
         ends("p07", json!([on("json-patch", "there", json!([{"op": "remove", "path": "/data/foo"}]))])).await;
     assert_eq!((end.as_str(), written), ("succeeded", vec!["there".to_owned()]));
@@ -344,7 +344,7 @@ async fn p07_a_removal_needs_no_value() {
 /// Options are fields of a record here, so an unknown one does not compile, and the one that upstream's SDK misspells has
 /// its effect. What is text to the contract is the patch; an unknown word in it is an error.
 #[tokio::test(flavor = "multi_thread")]
-async fn p08_unknown_words_are_errors_and_known_ones_have_effect() {
+async fn unknown_words_are_errors_and_known_ones_have_effect() {
     let missing = if_there(on("merge-patch", "missing", json!({"data": {}})));
     assert_eq!(ends("p08", json!([missing])).await.0, "succeeded");
     let (end, written) =
@@ -356,7 +356,7 @@ async fn p08_unknown_words_are_errors_and_known_ones_have_effect() {
 /// There is no stream of documents here: operations are calls, in the order in which they are made. What is read as text is
 /// one value, and what is left over after it cannot be (`host/sandbox` tests the reading of each text).
 #[tokio::test(flavor = "multi_thread")]
-async fn p09_operations_are_performed_in_the_order_of_the_calls() {
+async fn operations_are_performed_in_the_order_of_the_calls() {
     let operations = json!([
         give("create", config_map("p09", json!({"step": "1"}))),
         on("jq-patch", "p09", json!(".data.step = (.data.step | tonumber + 1 | tostring)")),

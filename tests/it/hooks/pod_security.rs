@@ -4,8 +4,8 @@ use barbless_domain::configuration::Configuration;
 use barbless_engine::reconciler::Grants;
 use serde_json::{Value, json};
 
-use super::operate::{Performed, give, hooks, site, with_hooks};
-use crate::world::World;
+use super::operate::{Performed, give, hooks, test_engine, with_hooks};
+use crate::support::TestEngine;
 
 const CONFIGURATION: &str = "{kind: OperatorConfiguration, enforcement: enforce, grants: [{packages: ['*'], asRequested: true, \
     permissions: [{apiGroups: [apps], kinds: [Deployment], verbs: [create, apply, patch]}]}]}";
@@ -17,10 +17,10 @@ fn deployment(name: &str, is_privileged: bool) -> Value {
     json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec})
 }
 
-async fn perform(world: &World, application: &str, operation: Value) -> Performed {
-    let trust = Configuration::parse("config.yaml", CONFIGURATION).unwrap().trust("local", "any", world.namespace());
+async fn perform(engine: &TestEngine, application: &str, operation: Value) -> Performed {
+    let trust = Configuration::parse("config.yaml", CONFIGURATION).unwrap().trust("local", "any", engine.namespace());
     let settings = json!({"operations": json!([operation]).to_string()});
-    let app = world.install_with(application, with_hooks(hooks()), settings, Grants::Configured(trust)).await;
+    let app = engine.install_with(application, with_hooks(hooks()), settings, Grants::Configured(trust)).await;
     app.ready().await;
     let record = app.run("perform").await;
     Performed { app, record }
@@ -28,9 +28,9 @@ async fn perform(world: &World, application: &str, operation: Value) -> Performe
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_makes_or_changes_a_privileged_pod_template() {
-    let world = site().await;
+    let engine = test_engine().await;
     for (name, is_privileged) in [("plain", false), ("agent", true)] {
-        world.cluster.apply_object("kubectl", world.namespace(), &deployment(name, is_privileged)).await.unwrap();
+        engine.cluster.apply_object("kubectl", engine.namespace(), &deployment(name, is_privileged)).await.unwrap();
     }
     let target = |name: &str| json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": name});
     let mut sidecar = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "agent"}});
@@ -45,7 +45,7 @@ async fn no_operation_makes_or_changes_a_privileged_pod_template() {
         ("apply", give("apply", sidecar), denied),
         ("annotate", json!({"verb": "merge-patch", "target": target("agent"), "with": annotation}), ""),
     ] {
-        let performed = perform(&world, application, operation).await;
+        let performed = perform(&engine, application, operation).await;
         let result = if reason.is_empty() { "Done" } else { "Failed" };
         assert_eq!((performed.results(), performed.reason()), (vec![result], reason), "{application}");
         let agent = performed.app.object("apps/v1", "Deployment", "agent").await.unwrap();
@@ -55,12 +55,12 @@ async fn no_operation_makes_or_changes_a_privileged_pod_template() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_adopts_the_replica_set_of_somebody_else() {
-    let world = site().await;
+    let engine = test_engine().await;
     let mut theirs = deployment("theirs", false);
     (theirs["kind"], theirs["metadata"]["labels"]) = (json!("ReplicaSet"), json!({"app": "theirs"}));
-    world.cluster.apply_object("kubectl", world.namespace(), &theirs).await.unwrap();
+    engine.cluster.apply_object("kubectl", engine.namespace(), &theirs).await.unwrap();
     for (name, result, reason) in [("theirs", "Failed", "NotGranted"), ("ours", "Done", "")] {
-        let performed = perform(&world, name, give("create", deployment(name, false))).await;
+        let performed = perform(&engine, name, give("create", deployment(name, false))).await;
         assert_eq!((performed.results(), performed.reason()), (vec![result], reason), "{name}");
     }
 }

@@ -4,8 +4,8 @@ use barbless_domain::event::Event;
 use barbless_domain::pipeline::App;
 use serde_json::json;
 
-use super::operate::{made, site, with_hooks, write};
-use crate::world::{component, eventually};
+use super::operate::{made, test_engine, with_hooks, write};
+use crate::support::{component, eventually};
 
 fn ready_reason(app: &App) -> String {
     app.status().conditions.into_iter().find(|it| it.kind == "Ready").map(|it| it.reason).unwrap_or_default()
@@ -13,24 +13,24 @@ fn ready_reason(app: &App) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_application_is_ready_while_its_readiness_hook_succeeds() {
-    let world = site().await;
-    let app = world.install("probed", with_hooks(component("tests/guests/policies.wasm")), json!({})).await;
+    let engine = test_engine().await;
+    let app = engine.install("probed", with_hooks(component("tests/guests/policies.wasm")), json!({})).await;
     let unready = app.wait("unready", |app| ready_reason(app) == "ReadinessProbeFailed").await;
     assert!(unready.status().summary.message.contains("there is no leader"), "{:?}", unready.status());
 
-    made(&world, "leader", json!({})).await;
+    made(&engine, "leader", json!({})).await;
     assert_eq!(ready_reason(&*app.ready().await), "Ready");
 
-    write(&world, "DELETE", &format!("/api/v1/namespaces/{}/configmaps/leader", world.namespace()), json!({})).await;
+    write(&engine, "DELETE", &format!("/api/v1/namespaces/{}/configmaps/leader", engine.namespace()), json!({})).await;
     app.wait("unready again", |app| ready_reason(app) == "ReadinessProbeFailed").await;
     app.delete().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_binding_has_its_own_queue_and_failure_policy() {
-    let world = site().await;
-    made(&world, "leader", json!({})).await;
-    let app = world.install("queued", with_hooks(component("tests/guests/policies.wasm")), json!({})).await;
+    let engine = test_engine().await;
+    made(&engine, "leader", json!({})).await;
+    let app = engine.install("queued", with_hooks(component("tests/guests/policies.wasm")), json!({})).await;
     app.ready().await;
     let due =
         |schedule: &str| app.handle.send(Event::ScheduleDue { hook: "failing".into(), schedule: schedule.into() });

@@ -1,6 +1,6 @@
-//! Rows Q-a to Q-i, and B of the contexts: what waits becomes how many runs, and what a run is told.
+//! How many runs the queued events become, and what each run is told.
 //!
-//! There, tasks that wait are combined into lists of contexts. Here a hook has at most one waiting run for each reason, so
+//! In shell-operator, tasks that wait are combined into lists of contexts. Here a hook has at most one waiting run for each reason, so
 //! there is nothing to compact, and one hook never takes what another waits for.
 
 use std::time::Duration;
@@ -112,7 +112,7 @@ impl Line {
 }
 
 #[test]
-fn q_a_c_d_what_waits_for_a_reason_is_one_run() {
+fn what_waits_for_a_reason_is_one_run() {
     let mut line = Line::new(&[hook("h1", "main", false), hook("h2", "main", false)]);
     line.due("h1", "E");
     line.now = line.now.after(Duration::from_secs(1));
@@ -124,7 +124,7 @@ fn q_a_c_d_what_waits_for_a_reason_is_one_run() {
 }
 
 #[test]
-fn q_b_hooks_are_not_combined() {
+fn hooks_are_not_combined() {
     let mut line = Line::new(&["h1", "h2", "h3"].map(|name| hook(name, "main", false)));
     for name in ["h1", "h2", "h3"] {
         line.due(name, "E");
@@ -133,7 +133,7 @@ fn q_b_hooks_are_not_combined() {
 }
 
 #[test]
-fn q_e_a_long_queue_needs_no_compaction() {
+fn a_long_queue_needs_no_compaction() {
     let mut line = Line::new(&[hook("h1", "main", false), hook("h2", "main", false)]);
     for _ in 0..500 {
         line.due("h1", "E");
@@ -146,7 +146,7 @@ fn q_e_a_long_queue_needs_no_compaction() {
 }
 
 #[test]
-fn q_f_g_runs_of_a_queue_follow_each_other_and_queues_do_not() {
+fn runs_of_a_queue_follow_each_other_and_queues_do_not() {
     let mut line = Line::new(&[hook("h1", "main", false), hook("h2", "main", false), hook("h3", "side", false)]);
     line.due("h1", "S");
     line.due("h2", "S");
@@ -158,14 +158,14 @@ fn q_f_g_runs_of_a_queue_follow_each_other_and_queues_do_not() {
 }
 
 #[test]
-fn q_h_the_pause_after_failures() {
+fn the_pause_after_failures() {
     let waits = (1..=5).map(|failures| Backoff::HOOK.wait(failures, None).as_secs()).collect::<Vec<_>>();
     // There: 5 s to 32 s, at random.
     assert_eq!(waits, [15, 30, 60, 60, 60]);
 }
 
 #[test]
-fn q_i_a_hook_that_may_fail_is_dropped_alone() {
+fn a_hook_that_may_fail_is_dropped_alone() {
     let mut line = Line::new(&[hook("may", "main", true), hook("must", "main", false)]);
     line.due("may", "S");
     line.due("must", "S");
@@ -183,7 +183,7 @@ fn shown(trigger: &Trigger) -> Value {
 }
 
 #[test]
-fn b01_to_b05_a_run_is_told_why_in_one_of_four_ways() {
+fn a_run_is_told_why_in_one_of_four_ways() {
     use barbless_domain::hook::Stage;
     assert_eq!(shown(&Trigger::Lifecycle(Stage::OnStartup)), json!({"lifecycle": "onStartup"}));
     assert_eq!(shown(&Trigger::Schedule("every-5m".to_owned())), json!({"schedule": "every-5m"}));
@@ -201,7 +201,7 @@ fn b01_to_b05_a_run_is_told_why_in_one_of_four_ways() {
 }
 
 #[test]
-fn b06_b09_b13_snapshots_are_ordered_by_namespace_and_name_and_may_be_empty() {
+fn snapshots_are_ordered_by_namespace_and_name_and_may_be_empty() {
     let mut store = SnapshotStore::new(&binding());
     assert!(matches!(store.view(), SnapshotState::NotSynchronised(_)), "there is no empty list before the first one");
     store.replace(Vec::new());
@@ -238,7 +238,7 @@ fn b06_b09_b13_snapshots_are_ordered_by_namespace_and_name_and_may_be_empty() {
 }
 
 #[test]
-fn b07_b10_b12_an_item_has_its_projection_and_the_object_if_it_is_kept() {
+fn an_item_has_its_projection_and_the_object_if_it_is_kept() {
     let object = json!({"metadata": {"name": "o", "managedFields": [1]}, "spec": "asd"});
     let project = |projection: &Projection| barbless_domain::snapshot::project(projection, &object);
     assert_eq!(project(&Projection::Whole), Some(json!({"metadata": {"name": "o"}, "spec": "asd"})));

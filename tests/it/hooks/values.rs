@@ -1,5 +1,5 @@
-//! Rows V01-V16: what hooks do to the values. Changes are typed (`set`, `remove`), so rows about the text of a JSON patch
-//! show the nearest change; there is one mode, in which removing what is not there is no error.
+//! What hooks do to the values. Changes are typed (`set`, `remove`), not JSON patch text.
+//! There is one mode, in which removing what is not there is no error.
 
 use std::sync::Arc;
 
@@ -70,13 +70,13 @@ fn reason(result: Result<Values, Vec<Problem>>) -> String {
 }
 
 #[test]
-fn v01_all_changes_of_a_run_are_applied_in_order() {
+fn all_changes_of_a_run_are_applied_in_order() {
     let changes = [set("/a", 1), set("/b", 2), remove("/a"), set("/c", 3)];
     assert_eq!(made(&changes), json!({"b": 2, "c": 3}));
 }
 
 #[test]
-fn v02_v03_v07_removing_what_is_not_there_is_no_error() {
+fn removing_what_is_not_there_is_no_error() {
     assert_eq!(made(&[set("/k", "v")]), json!({"k": "v"}));
     assert_eq!(after(&[remove("/none"), remove("/none/at/all")]).computed(), values(json!({})).computed());
     let changes = [set("/k", 1), remove("/k"), set("/k", 2), remove("/none/k"), set("/k", 3)];
@@ -86,7 +86,7 @@ fn v02_v03_v07_removing_what_is_not_there_is_no_error() {
 }
 
 #[test]
-fn v04_v06_changes_are_compacted() {
+fn changes_are_compacted() {
     let rows: [(&[ValuesChange], &[&str]); 8] = [
         (&[remove("/k"), set("/k", 1)], &["/k=1"]),
         // There: remove. Here nothing: no layer below has it, so nothing has to be removed.
@@ -105,7 +105,7 @@ fn v04_v06_changes_are_compacted() {
 }
 
 #[test]
-fn v05_what_is_kept_gives_the_same_document() {
+fn what_is_kept_gives_the_same_document() {
     let rows: [&[ValuesChange]; 4] = [
         &[set("/test_object", 1), set("/test_ob", 2), remove("/test_ob")],
         &[set("/test_ob", json!({"a": 1})), set("/test_object", json!({"a": 2})), set("/test_ob", json!({}))],
@@ -120,21 +120,21 @@ fn v05_what_is_kept_gives_the_same_document() {
 }
 
 #[test]
-fn v08_v11_elements_of_lists_are_counted_one_change_after_the_other() {
+fn elements_of_lists_are_counted_one_change_after_the_other() {
     let start = set("/list", json!(["uno", "deux", "tres", "four"]));
     let changes = [start, remove("/list/1"), remove("/list/2"), set("/list/-", "five")];
     assert_eq!(made(&changes), json!({"list": ["uno", "tres", "five"]}));
 }
 
 #[test]
-fn v09_v10_setting_replaces_and_makes_the_way() {
+fn setting_replaces_and_makes_the_way() {
     assert_eq!(made(&[set("/new", 1), set("/new", 2)]), json!({"new": 2}));
     // There: an error for want of parents.
     assert_eq!(made(&[set("/a/b/c", 1)]), json!({"a": {"b": {"c": 1}}}));
 }
 
 #[test]
-fn v12_only_what_the_schema_has_can_be_set() {
+fn only_what_the_schema_has_can_be_set() {
     for pointer in ["/other", "/rowsEnabled"] {
         let change = ValuesChange { pointer: pointer.to_owned(), value: Some(json!(true)) };
         assert_eq!(reason(values(json!({})).apply_changes("a", &[change])), "UnknownKey", "{pointer}");
@@ -142,7 +142,7 @@ fn v12_only_what_the_schema_has_can_be_set() {
 }
 
 #[test]
-fn v13_additions_of_several_runs_add_up() {
+fn additions_of_several_runs_add_up() {
     let list = |values: &Values| values.computed().values["internal"]["m"]["list"].clone();
     let first = values(json!({})).apply_changes("a", &[set("/m/list", json!([]))]).unwrap();
     let second = first.apply_changes("a", &[set("/m/list/-", 1)]).unwrap();
@@ -150,7 +150,7 @@ fn v13_additions_of_several_runs_add_up() {
 }
 
 #[test]
-fn v14_v16_the_whole_document_is_checked_and_rules_compare_with_what_was() {
+fn the_whole_document_is_checked_and_rules_compare_with_what_was() {
     assert_eq!(reason(values(json!({})).apply_changes("a", &[set("/number", "one")])), "BadType");
     // The first time there is nothing to compare with.
     let three = values(json!({"replicas": 3}));
@@ -166,7 +166,7 @@ fn v14_v16_the_whole_document_is_checked_and_rules_compare_with_what_was() {
 }
 
 #[test]
-fn v15_layers_and_defaults() {
+fn layers_and_defaults() {
     let values = values(json!({"xxx": "yyy"})).apply_changes("a", &[set("/high", true)]).unwrap();
     let expected = json!({"static": "s", "xxx": "yyy", "replicas": 1, "internal": {"fooBar": "baz", "high": true}});
     assert_eq!(*values.computed().values, expected);

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::{copy, fails, has_tools, root, succeeds, without_sources, workspace, write};
+use crate::support::async_barbless_command;
 
 fn a_new_package_works(language: &str) {
     if !has_tools(language) {
@@ -151,7 +152,7 @@ async fn a_running_dev_reloads_the_package_and_survives_errors() {
         |word: &str| format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: page}}\ndata:\n  word: {word}");
     write(&package.join("Chart.yaml"), "apiVersion: v2\nname: shop\nversion: 1.0.0");
     write(&package.join("templates/page.yaml"), template("one"));
-    let mut dev = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    let mut dev = async_barbless_command();
     dev.arg("dev").arg(package).args(["--listen", "127.0.0.1:0", "--kubeconfig"]).arg(&kubeconfig);
     let mut dev = dev
         .arg("--data-dir")
@@ -174,7 +175,7 @@ async fn a_running_dev_reloads_the_package_and_survives_errors() {
             let page: serde_json::Value = client.request(request).await.map_err(|it| it.to_string())?;
             if page["data"]["word"] == word { Ok(page["metadata"]["uid"].clone()) } else { Err(page.to_string()) }
         };
-        crate::world::eventually(word, read).await
+        crate::support::eventually(word, read).await
     };
     let uid = shows("one").await;
     write(&package.join("templates/page.yaml"), template("{{ nope }}"));

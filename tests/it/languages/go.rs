@@ -9,8 +9,7 @@ use base64::Engine as _;
 use serde_json::{Value, json};
 
 use super::{copy, has_tools, results, succeeds, without_sources, workspace, write};
-use crate::cli::text;
-use crate::world::root;
+use crate::support::{barbless_command, root, text};
 
 /// The hooks of the conformance package that come from the SDK, and the stack trace of a panic.
 pub(super) fn check(package: &Path) {
@@ -106,7 +105,6 @@ fn the_go_tool_is_compiled_with_the_toolchain_of_the_hooks() {
         write(&program, format!("#!/bin/sh\n{script}\n"));
         fs::set_permissions(program, fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_barbless")).arg("build").arg(package).env("PATH", installed).output().unwrap();
+    let output = barbless_command().arg("build").arg(package).env("PATH", installed).output().unwrap();
     assert!(text(&output.stderr).contains("the selected toolchain ran: build"), "{}", text(&output.stderr));
 }

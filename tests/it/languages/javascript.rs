@@ -8,7 +8,7 @@ use barbless_sandbox::{javascript, script};
 use serde_json::json;
 
 use super::{copy, fails, has_tools, root, succeeds, text, workspace, write};
-use crate::operator::{Stage, plain};
+use crate::support::{OperatorEnv, barbless_command, plain};
 
 /// The manifest and the schemas of the conformance package, with the hooks and the cases of another folder.
 fn package(folder: &Path, part: &str) {
@@ -19,7 +19,7 @@ fn package(folder: &Path, part: &str) {
 }
 
 fn succeeds_without_tools(arguments: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_barbless"));
+    let mut command = barbless_command();
     let output = command.args(arguments).env("PATH", "").env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).output();
     let output = output.unwrap();
     let printed = text(&output.stdout) + &text(&output.stderr);
@@ -81,17 +81,17 @@ fn json_that_cannot_be_parsed_is_not_quoted_and_a_read_of_the_cluster_needs_its_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_runs_scripts_from_a_folder() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let code = "import { hook } from 'barbless';\n\
         hook('region', { beforeHelm: 10 }, (ctx): void => ctx.values.set('/region', 'north'));";
     let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: region}\ndata: {name: {{ .Values.region }}}";
     let schema = "x-extend: {schema: settings.yaml}\ntype: object\nproperties: {region: {type: string}}";
     let source = plain("shop", "1.0.0", "").with("hooks/region.ts", code).with("openapi/values.yaml", schema);
-    stage.publish(&source.with("templates/region.yaml", template));
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
-    assert_eq!(stage.config_map("region").await["data"]["name"], "north");
+    env.publish(&source.with("templates/region.yaml", template));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    assert_eq!(env.config_map("region").await["data"]["name"], "north");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::{results, write};
-use crate::cli::text;
+use crate::support::text;
 
 /// Runs the hook as addon-operator would. Returns its error, or the content of its output files.
 fn run_natively(program: &Path, index: usize, action: &str) -> Result<[Vec<Value>; 3], String> {

@@ -120,7 +120,7 @@ fn python_that_cannot_work_fails_with_its_line_and_remedy() {
     ];
     assert!(!fails("build", folder.path(), &[], &parts).contains("optional"));
 
-    let foreign = crate::world::component("tests/guests/allocating.wasm");
+    let foreign = crate::support::component("tests/guests/allocating.wasm");
     write(&folder.path().join("hooks/python.wasm"), &foreign);
     succeeds("build", folder.path(), &[]);
     assert_eq!(fs::read(folder.path().join("hooks/python.wasm")).unwrap(), foreign);

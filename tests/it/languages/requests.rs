@@ -15,6 +15,7 @@ use barbless_sandbox::{Compiler, Config, PendingResponse, Prepared, Responder, S
 use serde_json::{Value, json};
 
 use super::{conformance_package, fails, run, succeeds, without_sources, write};
+use crate::support::async_barbless_command;
 
 mod transport;
 
@@ -134,7 +135,7 @@ fn a_panic_in_rust_logs_its_stack_with_source_lines() {
     let (folder, data) = (package(), tempfile::tempdir().unwrap());
     write(&folder.path().join("dev.yaml"), "settings: {action: crash}");
     let source =
-        fs::read_to_string(crate::world::root().join("tests/languages/rust/hooks/conformance/src/lib.rs")).unwrap();
+        fs::read_to_string(crate::support::root().join("tests/languages/rust/hooks/conformance/src/lib.rs")).unwrap();
     let frame = format!("(src/lib.rs:{})", source.lines().position(|it| it.contains("out of range")).unwrap() + 1);
     let at = ["--data-dir", data.path().to_str().unwrap()];
     fails("dev", folder.path(), &[&["--once"][..], &at].concat(), &["the hook failed at:", &frame]);
@@ -187,7 +188,7 @@ async fn the_web_ui_of_dev_shows_a_denied_request_without_its_query() {
     let (folder, scratch) = (package(), tempfile::tempdir().unwrap());
     let settings = json!({"action": "http", "method": "GET", "url": "http://localhost:1/path?key=hunter2"});
     write(&folder.path().join("dev.yaml"), json!({"settings": settings}).to_string());
-    let mut dev = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    let mut dev = async_barbless_command();
     dev.arg("dev").arg(folder.path()).arg("--name=web").env("TMPDIR", scratch.path());
     let ui = crate::operator::debug::web::WebUi::of(&mut dev).await;
     let run = ui.get("/api/v1/namespaces/default/applications/web/runs?run=1", "requests").await;

@@ -4,10 +4,10 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn module_configs_are_checked_at_admission() {
-    let site = Site::new().await;
-    site.put("modules/db", &module("db", ""));
-    let operator = site.operator(&[]).await;
-    site.ready("db").await;
+    let platform = TestPlatform::new().await;
+    platform.put("modules/db", &module("db", ""));
+    let operator = platform.operator(&[]).await;
+    platform.ready("db").await;
     let webhook = barbless::app::client_by(barbless::operator::admission::router(operator.shared.clone()), "default");
     let review = async |name: &str, old: Option<Value>, spec: Value| {
         let object = |spec: Value| json!({"metadata": {"name": name}, "spec": spec});

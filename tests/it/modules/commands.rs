@@ -6,9 +6,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::cli::{barbless, text};
-use crate::operator::eventually;
-use crate::world::{component, root};
+use crate::support::{async_barbless_command, barbless, component, eventually, root, text};
 
 /// A folder with these files. The text of a component is its path in the repository.
 pub(crate) fn folder(files: &[(&str, &str)]) -> TempDir {
@@ -111,7 +109,7 @@ fn a_platform_that_is_wrong_ends_dev_with_the_reason() {
 }
 
 #[test]
-fn b70_no_script_of_a_module_is_run_and_an_enabled_script_is_refused() {
+fn no_script_of_a_module_is_run_and_an_enabled_script_is_refused() {
     for (script, code, part) in
         [("modules/a/hooks/hook.sh", 0, "Ready"), ("modules/a/enabled", 1, "enabled: is never run")]
     {
@@ -128,10 +126,10 @@ fn b70_no_script_of_a_module_is_run_and_an_enabled_script_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ao23_both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubeconfig() {
+async fn both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubeconfig() {
     let scratch = folder(&[]);
     let kubeconfig = scratch.path().join("kubeconfig");
-    let mut dev = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+    let mut dev = async_barbless_command();
     dev.args(["dev", "examples/platform", "--kubeconfig"]).arg(&kubeconfig).current_dir(root());
     dev.env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).env("TMPDIR", scratch.path());
     let mut dev = dev.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();

@@ -15,7 +15,7 @@ use barbless_domain::pipeline::{Order, Turn};
 use barbless_domain::queue::Time;
 use serde_json::json;
 
-use super::rig::{Rig, hook, module, requirement, watching};
+use super::simulation::{SchedulerSimulation, hook, module, requirement, watching};
 
 /// Not in the order of the alphabet: dependencies point to the left here.
 const NAMES: [&str; 6] = ["d", "a", "f", "b", "e", "c"];
@@ -93,16 +93,19 @@ impl Model {
         open.find(|other| self.depends(own, *other) || self.tier(*other) < self.tier(own))
     }
 
-    fn is_wanted(&self, own: usize, rig: &mut Rig) -> bool {
-        let required =
-            (0..self.0.len()).any(|other| self.0[other].needs.contains(&(own, true)) && self.is_wanted(other, rig));
-        rig.member(NAMES[own]).wish.enabled.unwrap_or(required || self.0[own].in_bundle)
+    fn is_wanted(&self, own: usize, simulation: &mut SchedulerSimulation) -> bool {
+        let required = (0..self.0.len())
+            .any(|other| self.0[other].needs.contains(&(own, true)) && self.is_wanted(other, simulation));
+        simulation.member(NAMES[own]).wish.enabled.unwrap_or(required || self.0[own].in_bundle)
     }
 
-    fn is_to_be_enabled(&self, own: usize, rig: &mut Rig) -> bool {
-        self.is_wanted(own, rig)
-            && rig.member(NAMES[own]).wish.desired.settings.get("off").is_none()
-            && self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, rig))
+    fn is_to_be_enabled(&self, own: usize, simulation: &mut SchedulerSimulation) -> bool {
+        self.is_wanted(own, simulation)
+            && simulation.member(NAMES[own]).wish.desired.settings.get("off").is_none()
+            && self.0[own]
+                .needs
+                .iter()
+                .all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, simulation))
     }
 
     pub(super) fn restart(&mut self, graph: &Graph, present: &Found) {
@@ -181,30 +184,30 @@ impl Model {
     }
 }
 
-fn note_who_may_go(rig: &mut Rig) {
-    let mut model = rig.model.take().unwrap();
+fn note_who_may_go(simulation: &mut SchedulerSimulation) {
+    let mut model = simulation.model.take().unwrap();
     for own in 0..model.0.len() {
-        model.0[own].may_go |= !model.is_to_be_enabled(own, rig);
+        model.0[own].may_go |= !model.is_to_be_enabled(own, simulation);
     }
-    rig.model = Some(model);
+    simulation.model = Some(model);
 }
 
-fn disturb(rig: &mut Rig, count: usize) {
-    let name = NAMES[..count].get(rig.random.usize(..=count)).unwrap_or(&"global");
-    let number = rig.random.u32(..);
-    match rig.random.u8(..11) {
-        0..3 => rig.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
-        3 => rig.wish(name, |it| it.desired.settings = json!({"number": number})),
-        4 => rig.wish(name, |it| it.desired.settings = json!({"off": number})),
-        5 => rig.member("global").changes_values = ("afterAll", 1),
+fn disturb(simulation: &mut SchedulerSimulation, count: usize) {
+    let name = NAMES[..count].get(simulation.random.usize(..=count)).unwrap_or(&"global");
+    let number = simulation.random.u32(..);
+    match simulation.random.u8(..11) {
+        0..3 => simulation.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
+        3 => simulation.wish(name, |it| it.desired.settings = json!({"number": number})),
+        4 => simulation.wish(name, |it| it.desired.settings = json!({"off": number})),
+        5 => simulation.member("global").changes_values = ("afterAll", 1),
         6 => {
-            rig.member(name).changes_values = ("schedule", 1);
-            rig.schedule(name, "all");
+            simulation.member(name).changes_values = ("schedule", 1);
+            simulation.schedule(name, "all");
         }
-        7 => rig.restart(),
-        8 => rig.member(name).hangs = Some("apply"),
-        9 if *name != "global" => rig.update(name),
-        _ => rig.jump(rig.now.after(Duration::from_secs(u64::from(number % 12)))),
+        7 => simulation.restart(),
+        8 => simulation.member(name).hangs = Some("apply"),
+        9 if *name != "global" => simulation.update(name),
+        _ => simulation.jump(simulation.now.after(Duration::from_secs(u64::from(number % 12)))),
     }
 }
 
@@ -214,52 +217,56 @@ fn schedule(seed: u64, loops: bool) {
     let model = Model::random(&mut random);
     let count = model.0.len();
     // Few queues, so that modules meet in them.
-    let mut rig =
-        Rig::with(model.modules(), Policy { parallel_queues: random.usize(1..4), ..Policy::default() }, loops);
+    let mut simulation = SchedulerSimulation::with(
+        model.modules(),
+        Policy { parallel_queues: random.usize(1..4), ..Policy::default() },
+        loops,
+    );
     let declare = if loops { watching } else { hook };
-    rig.member("global").hooks = vec![declare("all", &[OnStartup, BeforeAll, AfterAll])];
+    simulation.member("global").hooks = vec![declare("all", &[OnStartup, BeforeAll, AfterAll])];
     for name in NAMES[..count].iter().filter(|_| loops) {
-        rig.member(name).hooks =
+        simulation.member(name).hooks =
             vec![declare("all", &[OnStartup, BeforeHelm, AfterHelm, BeforeDeleteHelm, AfterDeleteHelm])];
     }
     let broken = random.usize(..count * 3);
     if broken < count {
-        rig.member(NAMES[broken]).fails = Some("apply");
+        simulation.member(NAMES[broken]).fails = Some("apply");
     }
-    (rig.model, rig.random, rig.faults) = (Some(model), random.fork(), random.u32(..if loops { 4 } else { 15 }));
-    note_who_may_go(&mut rig);
+    (simulation.model, simulation.random, simulation.faults) =
+        (Some(model), random.fork(), random.u32(..if loops { 4 } else { 15 }));
+    note_who_may_go(&mut simulation);
     for _ in 0..random.usize(1..7) {
         for _ in 0..random.usize(..if loops { 300 } else { 50 }) {
-            if !rig.advance() {
-                rig.jump(rig.now.after(Duration::from_secs(1)));
+            if !simulation.advance() {
+                simulation.jump(simulation.now.after(Duration::from_secs(1)));
             }
         }
-        disturb(&mut rig, count);
-        note_who_may_go(&mut rig);
+        disturb(&mut simulation, count);
+        note_who_may_go(&mut simulation);
     }
     // Nothing spins beside a step that takes long.
-    rig.settle();
-    rig.members.iter_mut().for_each(|(_, member)| member.hangs = None);
+    simulation.settle();
+    simulation.members.iter_mut().for_each(|(_, member)| member.hangs = None);
 
-    rig.faults = 0;
-    rig.pass(70);
-    let model = rig.model.as_ref().unwrap();
+    simulation.faults = 0;
+    simulation.pass(70);
+    let model = simulation.model.as_ref().unwrap();
     for (own, known) in model.0.iter().enumerate() {
         assert!(
             !known.enabled || known.done || own == broken || model.awaited(own).is_some(),
             "{own} starves: {:?}",
-            rig.queues()
+            simulation.queues()
         );
     }
-    assert!(!rig.paused, "applications starve");
+    assert!(!simulation.paused, "applications starve");
 
-    rig.members.iter_mut().for_each(|(_, member)| member.fails = None);
-    rig.pass(70);
-    assert!(rig.scheduler.is_idle(), "deadlock: {:?}", rig.queues());
-    let model = rig.model.take().unwrap();
+    simulation.members.iter_mut().for_each(|(_, member)| member.fails = None);
+    simulation.pass(70);
+    assert!(simulation.scheduler.is_idle(), "deadlock: {:?}", simulation.queues());
+    let model = simulation.model.take().unwrap();
     for (own, name) in NAMES[..count].iter().enumerate() {
-        let enabled = model.is_to_be_enabled(own, &mut rig);
-        let member = rig.member(name);
+        let enabled = model.is_to_be_enabled(own, &mut simulation);
+        let member = simulation.member(name);
         assert_eq!(member.released.as_ref(), enabled.then_some(&member.wish.desired.settings), "the release of {name}");
         if let Some(app) = &member.app {
             let state = if enabled { "Ready" } else { "Disabled" };
@@ -268,7 +275,7 @@ fn schedule(seed: u64, loops: bool) {
             assert!(!enabled || app.is_idle(), "{name}: {app:?}");
         }
     }
-    let global = rig.member("global");
+    let global = simulation.member("global");
     assert_eq!(global.released.as_ref(), Some(&global.wish.desired.settings));
 }
 

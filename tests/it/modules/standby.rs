@@ -19,62 +19,62 @@ pub(crate) fn witnessed(name: &str) -> PackageSource {
 }
 
 /// How often the onStartup hook of [`witnessed`] has run.
-pub(crate) async fn starts(site: &Site) -> usize {
+pub(crate) async fn starts(platform: &TestPlatform) -> usize {
     let kind = Gvk::parse("v1", "ConfigMap").unwrap();
-    let marks = site.stage.cluster.list(&kind, Some(&site.namespace()), "witness").await.unwrap();
+    let marks = platform.env.cluster.list(&kind, Some(&platform.namespace()), "witness").await.unwrap();
     marks.iter().filter(|it| it["metadata"]["labels"]["witness"].as_str().unwrap().ends_with("onStartup")).count()
 }
 
 /// An operator with a cache folder of its own.
-async fn replica(site: &Site, name: &str, compiler: &str, flags: &[&str]) -> Operating {
-    let stage = &site.stage;
-    let sandbox = barbless::app::sandbox_with(PathBuf::from(compiler), Some(stage.path(name))).unwrap();
-    let own = [format!("--modules={}", stage.path("platform").display()), format!("--identity={name}")];
+async fn replica(platform: &TestPlatform, name: &str, compiler: &str, flags: &[&str]) -> TestOperator {
+    let env = &platform.env;
+    let sandbox = barbless::app::sandbox_with(PathBuf::from(compiler), Some(env.path(name))).unwrap();
+    let own = [format!("--modules={}", env.path("platform").display()), format!("--identity={name}")];
     let flags = [&[&own[0], &own[1], "--module-retry-first=1s"], flags].concat();
-    stage.operator_with(stage.api.seen_by_the_program(stage.api.router()), sandbox, &flags).await
+    env.operator_with(env.api.seen_by_the_program(env.api.router()), sandbox, &flags).await
 }
 
 /// Waits until a replica has machine code, and gives its file.
-async fn compiled(site: &Site, replica: &str) -> PathBuf {
+async fn compiled(platform: &TestPlatform, replica: &str) -> PathBuf {
     eventually("machine code", async || {
-        let mut files = std::fs::read_dir(site.stage.path(replica)).unwrap().map(|it| it.unwrap().path());
+        let mut files = std::fs::read_dir(platform.env.path(replica)).unwrap().map(|it| it.unwrap().path());
         files.find(|it| it.extension().is_some_and(|it| it == "cwasm")).ok_or_else(String::new)
     })
     .await
 }
 
-async fn takes_over(site: &Site, leader: Operating, standby: Operating) {
-    let before = starts(site).await;
+async fn takes_over(platform: &TestPlatform, leader: TestOperator, standby: TestOperator) {
+    let before = starts(platform).await;
     leader.stop().await;
-    eventually("onStartup", async || (starts(site).await > before).then_some(()).ok_or_else(String::new)).await;
+    eventually("onStartup", async || (starts(platform).await > before).then_some(()).ok_or_else(String::new)).await;
     converged(&standby).await;
     standby.stop().await;
 }
 
-async fn site_with_leader(flags: &[&str]) -> (Site, Operating) {
-    let site = Site::new().await;
-    site.put("modules/watched", &witnessed("watched"));
-    let leader = replica(&site, "first", COMPILER, flags).await;
-    site.ready("watched").await;
+async fn platform_with_leader(flags: &[&str]) -> (TestPlatform, TestOperator) {
+    let platform = TestPlatform::new().await;
+    platform.put("modules/watched", &witnessed("watched"));
+    let leader = replica(&platform, "first", COMPILER, flags).await;
+    platform.ready("watched").await;
     converged(&leader).await;
-    (site, leader)
+    (platform, leader)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_that_cannot_compile_gets_its_machine_code_from_the_leader() {
-    let (site, leader) = site_with_leader(&[HTTPS]).await;
-    let standby = replica(&site, "second", NO_COMPILER, &[HTTPS]).await;
-    assert_eq!(compiled(&site, "second").await.file_name(), compiled(&site, "first").await.file_name());
-    takes_over(&site, leader, standby).await;
+    let (platform, leader) = platform_with_leader(&[HTTPS]).await;
+    let standby = replica(&platform, "second", NO_COMPILER, &[HTTPS]).await;
+    assert_eq!(compiled(&platform, "second").await.file_name(), compiled(&platform, "first").await.file_name());
+    takes_over(&platform, leader, standby).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_compiles_ahead_if_the_leader_is_out_of_reach() {
-    let (site, leader) = site_with_leader(&[]).await;
-    let standby = replica(&site, "second", COMPILER, &[HTTPS]).await;
-    compiled(&site, "second").await;
+    let (platform, leader) = platform_with_leader(&[]).await;
+    let standby = replica(&platform, "second", COMPILER, &[HTTPS]).await;
+    compiled(&platform, "second").await;
     assert!(!standby.shared.is_leader());
-    takes_over(&site, leader, standby).await;
+    takes_over(&platform, leader, standby).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,20 +89,20 @@ async fn a_standby_asks_no_server_that_has_another_certificate() {
     let address = format!("--advertise-address={}", listener.local_addr().unwrap());
     let handshake = tokio::spawn(async move { acceptor.accept(listener.accept().await.unwrap().0).await.map(drop) });
 
-    let (site, leader) = site_with_leader(&[HTTPS, &address]).await;
-    let standby = replica(&site, "second", COMPILER, &[HTTPS]).await;
-    compiled(&site, "second").await;
+    let (platform, leader) = platform_with_leader(&[HTTPS, &address]).await;
+    let standby = replica(&platform, "second", COMPILER, &[HTTPS]).await;
+    compiled(&platform, "second").await;
     assert!(handshake.is_finished(), "the standby did not connect");
     let error = handshake.await.unwrap().unwrap_err().to_string();
     assert!(error.contains("received fatal alert"), "{error}");
-    takes_over(&site, leader, standby).await;
+    takes_over(&platform, leader, standby).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_replica_gets_machine_code_and_only_what_the_leader_compiled() {
-    let (site, leader) = site_with_leader(&[HTTPS]).await;
-    let (file, namespace) = (compiled(&site, "first").await, site.stage.api.namespace());
-    let keys = TrustStore::new(site.stage.cluster.clone(), namespace, None).keys().await.unwrap();
+    let (platform, leader) = platform_with_leader(&[HTTPS]).await;
+    let (file, namespace) = (compiled(&platform, "first").await, platform.env.api.namespace());
+    let keys = TrustStore::new(platform.env.cluster.clone(), namespace, None).keys().await.unwrap();
     let key = serde_json::from_slice::<Value>(&keys.document).unwrap()[0]["webhook_key"].as_str().unwrap().to_owned();
     let endpoint =
         Endpoint { namespace: String::new(), origin: Origin::Url(String::new()), bundle: String::new(), key };
@@ -122,8 +122,8 @@ async fn only_a_replica_gets_machine_code_and_only_what_the_leader_compiled() {
     }
     // Replaced, since the leader has the file mapped.
     stored[5000] ^= 1;
-    std::fs::write(site.stage.path("altered"), stored).unwrap();
-    std::fs::rename(site.stage.path("altered"), &file).unwrap();
+    std::fs::write(platform.env.path("altered"), stored).unwrap();
+    std::fs::rename(platform.env.path("altered"), &file).unwrap();
     assert_eq!(get(name, name).await.status(), 404);
     leader.stop().await;
 }

@@ -7,16 +7,16 @@ use axum::extract::Request;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::policy::Enforcement;
 use barbless_template::{Lookup, NoLookup};
+use clap::Parser as _;
 
 use super::*;
-use crate::release::Site;
-use crate::release::chart::Chart;
-use crate::world::root;
+use crate::support::chart::Chart;
+use crate::support::{TestRelease, root};
 
 /// The chart without `crds/`: on a real control plane all tests share the definitions.
 pub(crate) fn chart(mut values: Value) -> Chart {
     values["image"]["repository"] = json!("registry.example.com/barbless");
-    let (top, mut chart) = (root().join("deploy/chart"), crate::release::chart::chart());
+    let (top, mut chart) = (root().join("deploy/chart"), crate::support::chart::chart());
     let entries = ["", "templates", "files"].into_iter().flat_map(|it| std::fs::read_dir(top.join(it)).unwrap());
     for path in entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()) {
         chart =
@@ -146,13 +146,13 @@ fn the_schema_names_what_is_wrong() {
 type Forbidden = Arc<Mutex<BTreeSet<String>>>;
 
 /// The API as a ServiceAccount of the test's namespace.
-fn as_account(stage: &Stage, name: &str) -> (kube::Client, Forbidden) {
-    let (router, forbidden) = router_as(stage, name);
-    (barbless::app::client_by(router, stage.api.namespace()), forbidden)
+fn as_account(env: &OperatorEnv, name: &str) -> (kube::Client, Forbidden) {
+    let (router, forbidden) = router_as(env, name);
+    (barbless::app::client_by(router, env.api.namespace()), forbidden)
 }
 
-pub(crate) fn router_as(stage: &Stage, name: &str) -> (axum::Router, Forbidden) {
-    let (user, forbidden) = (format!("system:serviceaccount:{}:{name}", stage.api.namespace()), Forbidden::default());
+pub(crate) fn router_as(env: &OperatorEnv, name: &str) -> (axum::Router, Forbidden) {
+    let (user, forbidden) = (format!("system:serviceaccount:{}:{name}", env.api.namespace()), Forbidden::default());
     let kept = Arc::clone(&forbidden);
     let layer = axum::middleware::from_fn(move |mut request: Request, next: axum::middleware::Next| {
         request.headers_mut().insert("impersonate-user", user.parse().unwrap());
@@ -163,7 +163,7 @@ pub(crate) fn router_as(stage: &Stage, name: &str) -> (axum::Router, Forbidden) 
             answer
         }
     });
-    (stage.api.router().layer(layer), forbidden)
+    (env.api.router().layer(layer), forbidden)
 }
 
 async fn ask(client: &kube::Client, method: &str, path: &str, body: Value) -> Result<Value, String> {
@@ -187,26 +187,21 @@ async fn refused(client: &kube::Client, method: &str, path: &str, body: Value, t
 }
 
 /// Plays the kubelet: the operator of the installed Deployment, with paths and ports of this machine.
-async fn start(stage: &Stage, client: kube::Client) -> Operating {
-    let mut args = arguments(&stage.object("apps/v1", "Deployment", "barbless").await);
-    std::fs::write(
-        stage.path("config.yaml"),
-        stage.config_map("barbless").await["data"]["config.yaml"].as_str().unwrap(),
-    )
-    .unwrap();
+async fn start(env: &OperatorEnv, client: kube::Client) -> TestOperator {
+    let mut args = arguments(&env.object("apps/v1", "Deployment", "barbless").await);
+    std::fs::write(env.path("config.yaml"), env.config_map("barbless").await["data"]["config.yaml"].as_str().unwrap())
+        .unwrap();
     // In the program the sandbox makes it, with its cache.
-    std::fs::create_dir(stage.path("data")).unwrap();
-    (args.config, args.data_dir) = (Some(stage.path("config.yaml")), Some(stage.path("data")));
+    std::fs::create_dir(env.path("data")).unwrap();
+    (args.config, args.data_dir) = (Some(env.path("config.yaml")), Some(env.path("data")));
     (args.listen, args.https.secure_listen) = (None, Some(([127, 0, 0, 1], 0).into()));
-    let config = Config::new(&args, stage.api.namespace()).unwrap();
+    let config = Config::new(&args, env.api.namespace()).unwrap();
     let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
-    let (shared, shutdown) = (Arc::clone(operator.shared()), CancellationToken::new());
-    let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
-    Operating { shared, shutdown, task }
+    TestOperator::spawn(operator)
 }
 
 /// Plays the Service: the webhook's path, at the port of the operator.
-async fn route_webhook(admin: &kube::Client, operator: &Operating) {
+async fn route_webhook(admin: &kube::Client, operator: &TestOperator) {
     let https = &operator.shared.config.https;
     let name = https.webhook_configuration.as_ref().unwrap();
     let path = format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}");
@@ -220,8 +215,10 @@ async fn route_webhook(admin: &kube::Client, operator: &Operating) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
-    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
-    let (namespace, rbac) = (stage.api.namespace(), "rbac.authorization.k8s.io");
+    let env =
+        OperatorEnv::on(TestCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await)
+            .await;
+    let (namespace, rbac) = (env.api.namespace(), "rbac.authorization.k8s.io");
     let (name, group) = (format!("{namespace}-add-on"), format!("{namespace}.example.com"));
     let role = json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": {"name": name},
         "rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]});
@@ -234,7 +231,7 @@ async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
             "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
     let widget = json!({"apiVersion": format!("{group}/v1"), "kind": "Widget", "metadata": {"name": "first"}});
     let objects = [role, binding, definition, widget].map(|it| it.to_string()).join("\n---\n");
-    stage.publish(&plain("shop", "1.0.0", "").with("templates/add-on.yaml", &objects));
+    env.publish(&plain("shop", "1.0.0", "").with("templates/add-on.yaml", &objects));
     let permissions = json!([
         {"apiGroups": [rbac], "kinds": ["ClusterRole", "ClusterRoleBinding"], "verbs": ["apply"], "cluster": true},
         {"apiGroups": ["apiextensions.k8s.io", group], "kinds": ["CustomResourceDefinition", "Widget"], "verbs": ["apply"], "cluster": true},
@@ -242,14 +239,14 @@ async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
     let mut values = json!({
         "watchNamespace": namespace, "webhook": {"enabled": false},
         "config": {"grants": [{"packages": ["shop"], "permissions": permissions}]},
-        "extraArgs": [format!("--packages={}", stage.path("packages").display()), "--lease-duration=10m", "--retry-first=1s", "--retry-max=2s"],
+        "extraArgs": [format!("--packages={}", env.path("packages").display()), "--lease-duration=10m", "--retry-first=1s", "--retry-max=2s"],
     });
-    let site = Site::on(stage.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
-    site.install(&chart(values.clone())).await.unwrap();
-    let _operator = start(&stage, as_account(&stage, "barbless").0).await;
-    stage.install("a", "shop", json!({})).await;
-    stage.fails_with("a", "OperatorRbacMissing").await;
-    let application = stage.object("deckhouse.io/v1alpha1", "Application", "a").await;
+    let release = TestRelease::on(env.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
+    release.install(&chart(values.clone())).await.unwrap();
+    let _operator = start(&env, as_account(&env, "barbless").0).await;
+    env.install("a", "shop", json!({})).await;
+    env.fails_with("a", "OperatorRbacMissing").await;
+    let application = env.object("deckhouse.io/v1alpha1", "Application", "a").await;
     let tip = application["status"]["summary"]["tip"].as_str().unwrap();
     for part in [
         "rbac.clusterAddons=true",
@@ -260,47 +257,49 @@ async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
     ] {
         assert!(tip.contains(part), "{tip}");
     }
-    assert_eq!(stage.config_map("a-config").await, Value::Null);
+    assert_eq!(env.config_map("a-config").await, Value::Null);
     values["rbac"] = json!({"clusterAddons": true});
-    site.upgrade(&chart(values)).await.unwrap();
-    stage.ready("a").await;
-    stage.delete("a").await;
+    release.upgrade(&chart(values)).await.unwrap();
+    env.ready("a").await;
+    env.delete("a").await;
 }
 
 /// On a development cluster the operator has all namespaces; on the shared control plane it has one.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
-    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
-    let (admin, namespace) = (stage.api.client(), stage.api.namespace());
+    let env =
+        OperatorEnv::on(TestCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await)
+            .await;
+    let (admin, namespace) = (env.api.client(), env.api.namespace());
     let here = format!("/api/v1/namespaces/{namespace}");
-    let web = crate::release::chart::deployment("web").0.to_string();
-    stage.publish(&witnessed("shop", "1.0.0", "").with("templates/web.yaml", &web));
-    stage.publish(&witnessed("shop", "2.0.0", ""));
+    let web = crate::support::chart::deployment("web").0.to_string();
+    env.publish(&witnessed("shop", "1.0.0", "").with("templates/web.yaml", &web));
+    env.publish(&witnessed("shop", "2.0.0", ""));
     let values = json!({
-        "watchNamespace": if stage.api.is_real() { namespace } else { "" },
+        "watchNamespace": if env.api.is_real() { namespace } else { "" },
         // With `enforce`, a cluster-wide operator would refuse an application in its own namespace.
         "config": {
-            "enforcement": if stage.api.is_real() { "enforce" } else { "compatible" },
+            "enforcement": if env.api.is_real() { "enforce" } else { "compatible" },
             "grants": [{"packages": ["shop"], "asRequested": true}],
         },
         "webhook": {"timeoutSeconds": 30},
         // The controllers of the tests' control plane are administrators.
         "protection": {"enabled": true, "exemptGroups": ["system:masters", "system:serviceaccounts:kube-system"]},
-        "extraArgs": [format!("--packages={}", stage.path("packages").display()), "--lease-duration=10m", "--retry-first=1s"],
+        "extraArgs": [format!("--packages={}", env.path("packages").display()), "--lease-duration=10m", "--retry-first=1s"],
     });
     // A real server admits the Pods that the installation waits for only if they are restricted.
     let enforce = |level: &str| json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": level}}});
     ask(&admin, "PATCH", &here, enforce("restricted")).await.unwrap();
-    let site = Site::on(stage.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
-    site.install(&chart(values)).await.unwrap();
+    let release = TestRelease::on(env.api.clone(), "installer").with(|options| options.deadline = PATIENCE);
+    release.install(&chart(values)).await.unwrap();
     ask(&admin, "PATCH", &here, enforce("privileged")).await.unwrap();
     for role in ["edit", "workloads"] {
         let binding = json!({"metadata": {"name": role}, "subjects": [{"kind": "ServiceAccount", "name": "user", "namespace": namespace}],
             "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": format!("barbless.{namespace}:{role}")}});
-        stage.send("POST", "apis/rbac.authorization.k8s.io/v1", "rolebindings", &binding).await.unwrap();
+        env.send("POST", "apis/rbac.authorization.k8s.io/v1", "rolebindings", &binding).await.unwrap();
     }
-    let ((client, forbidden), (user, _)) = (as_account(&stage, "barbless"), as_account(&stage, "user"));
-    let operator = start(&stage, client.clone()).await;
+    let ((client, forbidden), (user, _)) = (as_account(&env, "barbless"), as_account(&env, "user"));
+    let operator = start(&env, client.clone()).await;
     route_webhook(&admin, &operator).await;
 
     let applications = format!("/apis/deckhouse.io/v1alpha1/namespaces/{namespace}/applications");
@@ -317,7 +316,7 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     )
     .await;
     eventually("admission", async || ask(&user, "POST", &applications, application(json!({}))).await).await;
-    stage.ready("a").await;
+    env.ready("a").await;
 
     let (config, protected) = (format!("{here}/configmaps/a-config?dryRun=All"), "an Application manages this object");
     let edit = json!({"data": {"word": "mine"}});
@@ -327,14 +326,14 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
         refused(&user, "PATCH", &config, patch, protected).await;
     }
     refused(&user, "DELETE", &config, Value::Null, protected).await;
-    stage.change("a", json!({"maintenance": "NoResourceReconciliation"})).await;
+    env.change("a", json!({"maintenance": "NoResourceReconciliation"})).await;
     eventually("the end of the protection", async || ask(&user, "PATCH", &config, edit.clone()).await).await;
 
     let upgrade = json!({"spec": {"maintenance": null, "packageVersion": "2.0.0"}});
     eventually("admission", async || ask(&user, "PATCH", &format!("{applications}/a"), upgrade.clone()).await).await;
-    stage.shows("a", "version", json!("2.0.0")).await;
-    stage.ready("a").await;
-    if !stage.api.is_real() {
+    env.shows("a", "version", json!("2.0.0")).await;
+    env.ready("a").await;
+    if !env.api.is_real() {
         a_repository_is_scanned(&admin).await;
     }
     // An Application that is being deleted bypasses the webhook, except with a new take-over.
@@ -342,7 +341,7 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     ask(&admin, "PATCH", &path, json!({"metadata": {"finalizers": [barbless_cluster::FINALIZER, hold]}}))
         .await
         .unwrap();
-    stage.cluster.delete_application(&stage.id("a")).await.unwrap();
+    env.cluster.delete_application(&env.id("a")).await.unwrap();
     eventually("the uninstall", async || {
         let live = ask(&admin, "GET", &path, Value::Null).await?;
         if live["metadata"]["finalizers"] == json!([hold]) { Ok(()) } else { Err(live.to_string()) }
@@ -353,11 +352,11 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     let take_over = json!({"metadata": {"annotations": {barbless_domain::request::TAKE_OVER: "true"}}});
     refused(&user, "PATCH", &format!("{path}?dryRun=All"), take_over, "TakeOverForbidden").await;
     ask(&user, "PATCH", &path, json!({"metadata": {"finalizers": null}})).await.unwrap();
-    assert_eq!(stage.config_map("d8a-a-orphan").await, Value::Null);
+    assert_eq!(env.config_map("d8a-a-orphan").await, Value::Null);
     operator.stop().await;
     assert_eq!(*forbidden.lock().unwrap(), BTreeSet::new());
     refused(&client, "GET", "/api/v1/nodes", Value::Null, "forbidden").await;
-    site.uninstall().await.unwrap();
+    release.uninstall().await.unwrap();
 }
 
 /// Nothing listens there, but the operator has to say so.

@@ -18,43 +18,45 @@ pub(super) fn hanging(
 
 /// More applications hang than may start at once.
 #[tokio::test(flavor = "multi_thread")]
-async fn b1_b28_applications_that_hang_or_fail_hold_up_no_other() {
-    let stage = Stage::new().await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    stage.publish(&plain("torn", "1.0.0", "").with("hooks/torn.wasm", "no component"));
+async fn applications_that_hang_or_fail_hold_up_no_other() {
+    let env = OperatorEnv::new().await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    env.publish(&plain("torn", "1.0.0", "").with("hooks/torn.wasm", "no component"));
     for number in 0..20 {
-        stage.install(&format!("a-stuck-{number}"), "shop", json!({})).await;
+        env.install(&format!("a-stuck-{number}"), "shop", json!({})).await;
     }
     for name in ["a-mute", "a-slow"] {
-        stage.install(name, "shop", json!({})).await;
+        env.install(name, "shop", json!({})).await;
     }
-    stage.install("a-torn", "torn", json!({})).await;
-    stage.install("a-failing", "shop", json!({"failIn": "beforeHelm"})).await;
+    env.install("a-torn", "torn", json!({})).await;
+    env.install("a-failing", "shop", json!({"failIn": "beforeHelm"})).await;
     let hangs = |uri: &str| ["a-stuck", "a-mute/status", "configmaps/a-slow"].iter().any(|part| uri.contains(part));
-    let router = stage.api.seen_by_the_program(stage.api.router());
-    let _operator = stage.operator_on(hanging(router, hangs), &[]).await;
-    stage.stalled("a-torn", "LoadFromFilesystemFailed").await;
-    stage.stalled("a-failing", "HookFailed").await;
+    let router = env.api.seen_by_the_program(env.api.router());
+    let _operator = env.operator_on(hanging(router, hangs), &[]).await;
+    env.stalled("a-torn", "LoadFromFilesystemFailed").await;
+    env.stalled("a-failing", "HookFailed").await;
 
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
-    stage.change("web", json!({"settings": {"word": "again"}})).await;
-    stage.shows("web", "word", json!("again")).await;
-    stage.delete("web").await;
-    assert_eq!(stage.config_map("a-slow-config").await, Value::Null, "it hangs still");
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    env.change("web", json!({"settings": {"word": "again"}})).await;
+    env.shows("web", "word", json!("again")).await;
+    env.delete("web").await;
+    assert_eq!(env.config_map("a-slow-config").await, Value::Null, "it hangs still");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_application_with_a_service_account_has_the_rights_of_that_account() {
-    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    stage.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
+    let env =
+        OperatorEnv::on(TestCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await)
+            .await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
     let refused = |web: &Value| web["status"]["summary"]["message"].to_string().contains(":deployer");
-    stage.until("web", "refused", refused).await;
+    env.wait_for_application("web", "refused", refused).await;
 
-    let (api_version, namespace) = ("rbac.authorization.k8s.io/v1", stage.api.namespace());
+    let (api_version, namespace) = ("rbac.authorization.k8s.io/v1", env.api.namespace());
     for object in [
         json!({
             "apiVersion": api_version, "kind": "Role", "metadata": {"name": "deployer"},
@@ -66,8 +68,8 @@ async fn an_application_with_a_service_account_has_the_rights_of_that_account() 
             "subjects": [{"kind": "ServiceAccount", "name": "deployer", "namespace": namespace}],
         }),
     ] {
-        stage.cluster.apply_object("an-administrator", namespace, &object).await.unwrap();
+        env.cluster.apply_object("an-administrator", namespace, &object).await.unwrap();
     }
-    stage.ready("web").await;
-    stage.delete("web").await;
+    env.ready("web").await;
+    env.delete("web").await;
 }

@@ -57,12 +57,12 @@ async fn trapped(State(trap): State<Trap>, request: Request, next: Next) -> Resp
 
 /// Runs operators, one after the other, until `done`. Each is killed at the first step at which none was before.
 /// Gives the steps.
-async fn killed_until<F: Future>(stage: &Stage, done: impl Fn() -> F) -> BTreeSet<String> {
+async fn killed_until<F: Future>(env: &OperatorEnv, done: impl Fn() -> F) -> BTreeSet<String> {
     let passed = Arc::default();
     loop {
         let trap = Trap { passed: Arc::clone(&passed), sprung: CancellationToken::new(), turn: Arc::default() };
-        let _serving = stage.serve(stage.api.router().layer(from_fn_with_state(trap.clone(), trapped))).await;
-        let mut process = stage.program().args(stage.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
+        let _serving = env.serve(env.api.router().layer(from_fn_with_state(trap.clone(), trapped))).await;
+        let mut process = env.program().args(env.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
         let is_done = tokio::select! {
             () = trap.sprung.cancelled() => false,
             _ = done() => true,
@@ -72,7 +72,7 @@ async fn killed_until<F: Future>(stage: &Stage, done: impl Fn() -> F) -> BTreeSe
         drop(trap.turn.lock().await);
         process.kill().await.unwrap();
         // The next one would wait for ten minutes.
-        stage.tamper_with_lease(json!({"holderIdentity": null})).await;
+        env.tamper_with_lease(json!({"holderIdentity": null})).await;
         if is_done {
             return passed.lock().unwrap().clone();
         }
@@ -80,56 +80,53 @@ async fn killed_until<F: Future>(stage: &Stage, done: impl Fn() -> F) -> BTreeSe
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn b38_install_upgrade_suspension_and_deletion_end_right_whenever_the_process_is_killed() {
-    let stage = Stage::new().await;
+async fn install_upgrade_suspension_and_deletion_end_right_whenever_the_process_is_killed() {
+    let env = OperatorEnv::new().await;
     let dropped = "{apiVersion: v1, kind: ConfigMap, metadata: {name: dropped}}";
-    stage.publish(&witnessed("shop", "1.0.0", NEEDS_DB).with("templates/dropped.yaml", dropped));
-    stage.publish(&witnessed("shop", "2.0.0", NEEDS_DB));
+    env.publish(&witnessed("shop", "1.0.0", NEEDS_DB).with("templates/dropped.yaml", dropped));
+    env.publish(&witnessed("shop", "2.0.0", NEEDS_DB));
     let with_db = json!({"modules": {"db": "1.0.0"}});
-    stage.platform(&with_db);
-    stage.install("web", "shop", json!({})).await;
-    let steps = killed_until(&stage, || stage.ready("web")).await;
+    env.platform(&with_db);
+    env.install("web", "shop", json!({})).await;
+    let steps = killed_until(&env, || env.ready("web")).await;
     assert!(steps.contains("PATCH configmaps/dropped null"), "{steps:#?}");
-    let uid = stage.config_map("web-config").await["metadata"]["uid"].clone();
+    let uid = env.config_map("web-config").await["metadata"]["uid"].clone();
 
-    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    let steps = killed_until(&stage, || stage.ready("web")).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let steps = killed_until(&env, || env.ready("web")).await;
     assert!(steps.contains("DELETE configmaps/dropped null"), "{steps:#?}");
-    let config = stage.config_map("web-config").await;
+    let config = env.config_map("web-config").await;
     assert_eq!([&config["data"]["version"], &config["metadata"]["uid"]], [&json!("2.0.0"), &uid]);
-    assert_eq!(stage.marks("web").await[2..], [0, 0]);
+    assert_eq!(env.marks("web").await[2..], [0, 0]);
 
     // A delete hook runs once, and once more for the process that died before it could write the next step down.
-    stage.platform(&json!({"modules": {}}));
-    let steps = killed_until(&stage, || stage.suspended("web")).await;
-    assert_eq!(stage.marks("web").await[2..], [2, 2], "{steps:#?}");
-    assert!(stage.config_map("d8a-web-orphan").await.is_object());
+    env.platform(&json!({"modules": {}}));
+    let steps = killed_until(&env, || env.suspended("web")).await;
+    assert_eq!(env.marks("web").await[2..], [2, 2], "{steps:#?}");
+    assert!(env.config_map("d8a-web-orphan").await.is_object());
 
-    stage.platform(&with_db);
-    killed_until(&stage, || stage.ready("web")).await;
-    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
-    let steps = killed_until(&stage, || stage.until("web", "gone", Value::is_null)).await;
+    env.platform(&with_db);
+    killed_until(&env, || env.ready("web")).await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    let steps = killed_until(&env, || env.wait_for_application("web", "gone", Value::is_null)).await;
     assert_eq!(steps.iter().filter(|step| step.starts_with("status \"")).count(), 7, "{steps:#?}");
-    assert_eq!(stage.marks("web").await[2..], [4, 4], "{steps:#?}");
+    assert_eq!(env.marks("web").await[2..], [4, 4], "{steps:#?}");
     for kind in ["ConfigMap", "Secret"] {
-        assert_eq!(stage.list(kind, "packages.deckhouse.io/instance").await, Vec::<Value>::new());
+        assert_eq!(env.list(kind, "packages.deckhouse.io/instance").await, Vec::<Value>::new());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lc21_sigterm_ends_the_program_well_and_frees_the_lease() {
+async fn sigterm_ends_the_program_well_and_frees_the_lease() {
     use rustix::process::{Pid, Signal, kill_process};
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let _serving = stage.serve(stage.api.router()).await;
-    let mut process = stage.program().args(stage.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let _serving = env.serve(env.api.router()).await;
+    let mut process = env.program().args(env.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
     kill_process(Pid::from_raw(process.id().unwrap().cast_signed()).unwrap(), Signal::TERM).unwrap();
     assert!(tokio::time::timeout(PATIENCE, process.wait()).await.unwrap().unwrap().success());
-    assert_eq!(
-        stage.object("coordination.k8s.io/v1", "Lease", "barbless").await["spec"]["holderIdentity"],
-        Value::Null
-    );
-    stage.ready("web").await;
+    assert_eq!(env.object("coordination.k8s.io/v1", "Lease", "barbless").await["spec"]["holderIdentity"], Value::Null);
+    env.ready("web").await;
 }

@@ -21,9 +21,9 @@ struct Program {
 }
 
 impl Program {
-    fn start(stage: &Stage, name: &str, variables: &[(&str, &str)]) -> Self {
-        let (mut program, log) = (stage.program(), stage.path(name));
-        program.args(stage.arguments(&["--listen=127.0.0.1:0", "--secure-listen=127.0.0.1:0"]));
+    fn start(env: &OperatorEnv, name: &str, variables: &[(&str, &str)]) -> Self {
+        let (mut program, log) = (env.program(), env.path(name));
+        program.args(env.arguments(&["--listen=127.0.0.1:0", "--secure-listen=127.0.0.1:0"]));
         program.env("POD_NAME", name).env("NO_PROXY", "127.0.0.1").envs(variables.iter().copied());
         Self { child: program.stderr(std::fs::File::create(&log).unwrap()).spawn().unwrap(), log }
     }
@@ -56,8 +56,8 @@ impl Program {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_is_alive_before_it_is_ready_and_ready_without_leading() {
-    let stage = Stage::new().await;
-    let leader = stage.operator(&[]).await;
+    let env = OperatorEnv::new().await;
+    let leader = env.operator(&[]).await;
     leader.leads().await;
     let answering = CancellationToken::new();
     let gate = answering.clone();
@@ -68,8 +68,8 @@ async fn an_operator_is_alive_before_it_is_ready_and_ready_without_leading() {
             request
         }
     });
-    let _api = stage.serve(stage.api.router().layer(held)).await;
-    let program = Program::start(&stage, "second", &[("OTEL_TRACES_EXPORTER", "zipkin")]);
+    let _api = env.serve(env.api.router().layer(held)).await;
+    let program = Program::start(&env, "second", &[("OTEL_TRACES_EXPORTER", "zipkin")]);
     assert_eq!(program.logged("traces are not exported").await["level"], "warn");
     for path in ["/livez", "/healthz", "/readyz/ping"] {
         program.serves(path, 200, "ok").await;
@@ -118,41 +118,41 @@ fn attribute<'a>(attributes: &'a [KeyValue], key: &str) -> &'a str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_life_of_an_application_is_in_metrics_logs_and_traces() {
-    let stage = Stage::new().await;
-    stage.publish(&talkative());
-    let _api = stage.serve(stage.api.router()).await;
+    let env = OperatorEnv::new().await;
+    env.publish(&talkative());
+    let _api = env.serve(env.api.router()).await;
     let (url, received) = collector().await;
     let variables = [("OTEL_EXPORTER_OTLP_ENDPOINT", url.as_str()), ("OTEL_RESOURCE_ATTRIBUTES", "team=a")];
-    let mut program = Program::start(&stage, "first", &variables);
-    let id = stage.id("web").to_string();
+    let mut program = Program::start(&env, "first", &variables);
+    let id = env.id("web").to_string();
     let reconciled = async |result: &str, count: u32| {
         let series =
             format!("controller_runtime_reconcile_total{{controller=\"application\",result=\"{result}\"}} {count}\n");
         program.serves("/metrics", 200, &series).await
     };
-    stage.install("web", "talk", json!({})).await;
+    env.install("web", "talk", json!({})).await;
     reconciled("success", 1).await;
     let ready = format!("barbless_application_condition{{application=\"{id}\",type=\"Ready\",status=\"True\"}} 1");
     let page = program.serves("/metrics", 200, &ready).await;
     assert!(page.contains("master_status{name=\"barbless\"} 1") && !page.contains("maintenance"), "{page}");
 
     let vault = json!({"metadata": {"name": "vault", "labels": {"packages.deckhouse.io/instance": "web"}}, "data": {"k": SECRET}});
-    stage.send("POST", "api/v1", "secrets", &vault).await.unwrap();
+    env.send("POST", "api/v1", "secrets", &vault).await.unwrap();
     let line = program.logged("vault {").await;
     let keys = ["level", "application", "package", "hook", "source"].map(|key| line[key].as_str().unwrap());
     assert_eq!(keys, ["info", &id, "talk", "told", "hook"]);
     line["ts"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
 
-    stage.change("web", json!({"settings": {"word": "hang"}})).await;
-    eventually("the Pod", async || stage.list("Pod", "").await.pop().ok_or_else(String::new)).await;
-    stage.change("web", json!({"settings": {"word": 7}})).await;
+    env.change("web", json!({"settings": {"word": "hang"}})).await;
+    eventually("the Pod", async || env.list("Pod", "").await.pop().ok_or_else(String::new)).await;
+    env.change("web", json!({"settings": {"word": 7}})).await;
     reconciled("cancelled", 1).await;
     let failure = program.logged("check settings failed").await;
-    stage.until("web", "stalled", |it| !condition(it, "Stalled").is_empty()).await;
-    stage.change("web", json!({"settings": {"word": "well"}, "maintenance": "NoResourceReconciliation"})).await;
+    env.wait_for_application("web", "stalled", |it| !condition(it, "Stalled").is_empty()).await;
+    env.change("web", json!({"settings": {"word": "well"}, "maintenance": "NoResourceReconciliation"})).await;
     all_that_is_named_is_exported(&reconciled("success", 2).await);
 
-    stage.delete("web").await;
+    env.delete("web").await;
     assert_eq!(program.logged("orphan").await["application"], id);
     eventually("its series to go", async || {
         let page = program.serves("/metrics", 200, "active_workers{controller=\"application\"} 0").await;

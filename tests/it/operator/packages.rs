@@ -22,7 +22,7 @@ use registry::Registry;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Stage, condition, eventually, plain};
+use crate::support::{OperatorEnv, condition, eventually, plain};
 
 const API: &str = "deckhouse.io/v1alpha1";
 
@@ -69,34 +69,34 @@ async fn request(client: &kube::Client, method: &str, path: &str, body: Value) -
 }
 
 /// Waits for an object of the catalogue; one that is not there is null.
-async fn until(stage: &Stage, kind: Kind, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
+async fn wait_for_catalog_object(env: &OperatorEnv, kind: Kind, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
     eventually(&format!("{kind:?} {name}"), async || {
-        let object = stage.cluster.catalogue_object(kind, name).await.unwrap().unwrap_or_default();
+        let object = env.cluster.catalogue_object(kind, name).await.unwrap().unwrap_or_default();
         if holds(&object) { Ok(object) } else { Err(object.to_string()) }
     })
     .await
 }
 
-/// The catalogue as the leader of a whole cluster keeps it. The operators of a stage have one namespace.
-async fn scanner(stage: &Stage) -> AbortOnDropHandle<()> {
-    stage.api.alone().await;
-    let cluster = Cluster::new(barbless::app::client_by(stage.api.seen_by_the_program(stage.api.router()), "default"));
-    let catalogue = Catalogue::new(cluster.clone(), vec![stage.path("packages")], None);
-    catalogue.read_secrets_in(stage.api.namespace());
+/// The catalogue as the leader of a whole cluster keeps it. The operators of an `OperatorEnv` have one namespace.
+async fn scanner(env: &OperatorEnv) -> AbortOnDropHandle<()> {
+    env.api.alone().await;
+    let cluster = Cluster::new(barbless::app::client_by(env.api.seen_by_the_program(env.api.router()), "default"));
+    let catalogue = Catalogue::new(cluster.clone(), vec![env.path("packages")], None);
+    catalogue.read_secrets_in(env.api.namespace());
     AbortOnDropHandle::new(tokio::spawn(async move { catalogue.run(cluster, None).await }))
 }
 
 /// The answers of a replica for the whole cluster that has just started and does not lead.
-async fn reviews<const N: usize>(stage: &Stage, specs: [Value; N]) -> [Value; N] {
+async fn reviews<const N: usize>(env: &OperatorEnv, specs: [Value; N]) -> [Value; N] {
     let Command::Operator(args) = Cli::parse_from(["barbless", "operator"]).command else {
         panic!("it is an operator")
     };
-    let config = Config::new(&args, stage.api.namespace()).unwrap();
-    let replica = Box::pin(Operator::start(stage.api.client(), crate::world::sandbox(), config)).await.unwrap();
+    let config = Config::new(&args, env.api.namespace()).unwrap();
+    let replica = Box::pin(Operator::start(env.api.client(), crate::support::sandbox(), config)).await.unwrap();
     let webhook = barbless::app::client_by(admission::router(Arc::clone(replica.shared())), "default");
     let mut answers = specs;
     for spec in &mut answers {
-        let object = json!({"metadata": {"namespace": stage.api.namespace(), "name": "b"}, "spec": spec});
+        let object = json!({"metadata": {"namespace": env.api.namespace(), "name": "b"}, "spec": spec});
         let review = json!({"request": {"uid": "1", "operation": "CREATE", "object": object}});
         *spec = request(&webhook, "POST", &format!("{}?timeout=30s", admission::PATH), review).await["response"].take();
     }
@@ -106,45 +106,49 @@ async fn reviews<const N: usize>(stage: &Stage, specs: [Value; N]) -> [Value; N]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
     let Some(mut registry) = Registry::start().await else { return };
-    let stage = Stage::new().await;
-    let (client, namespace) = (stage.api.client(), stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    let (client, namespace) = (env.api.client(), env.api.namespace());
     // Of the repository and of its package.
     let name = &format!("r-{namespace}");
     let (all, version) = (format!("/apis/{API}/packagerepositories"), |tag: &str| format!("{name}-{name}-{tag}"));
     let edit = async |patch| request(&client, "PATCH", &format!("{all}/{name}"), patch).await;
     let scanned = async |outcome: &str| {
-        until(&stage, Kind::Repository, name, |it| condition(it, "LastOperationScanFinished") == outcome).await
+        wait_for_catalog_object(&env, Kind::Repository, name, |it| {
+            condition(it, "LastOperationScanFinished") == outcome
+        })
+        .await
     };
     let spec = |version: &str, settings: Value| json!({"packageRepositoryName": name, "packageName": name, "packageVersion": version, "settings": settings});
     let pull_secret = |auths: Value| json!(BASE64_STANDARD.encode(json!({"auths": auths}).to_string()));
 
     registry.push(&shop(name, "1.0.0", "first"), "--channel stable").await;
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
     request(&client, "POST", &all, repository).await;
     assert_eq!(scanned("True/Succeeded").await["status"]["packagesCount"], 1);
-    let published =
-        until(&stage, Kind::Version, &version("v1.0.0"), |it| it["metadata"]["labels"][DRAFT_LABEL] == "false").await;
+    let published = wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), |it| {
+        it["metadata"]["labels"][DRAFT_LABEL] == "false"
+    })
+    .await;
     assert_eq!(published["status"]["packageSchemas"]["settingsSchema"]["properties"]["word"]["default"], "hello");
 
     // What was scanned is installed, wherever the tag has moved; and the package sees no password.
     registry.push(&shop(name, "1.0.0", "moved"), "--force").await;
     edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "1"}}})).await;
     scanned("False/TagMoved").await;
-    std::fs::create_dir(stage.path("data")).unwrap();
-    let operator = stage.operator(&[&format!("--data-dir={}", stage.path("data").display())]).await;
-    stage
-        .cluster
-        .put_application(&stage.id("a"), &serde_json::from_value(spec("v1.0.0", json!({}))).unwrap())
+    std::fs::create_dir(env.path("data")).unwrap();
+    let operator = env.operator(&[&format!("--data-dir={}", env.path("data").display())]).await;
+    env.cluster
+        .put_application(&env.id("a"), &serde_json::from_value(spec("v1.0.0", json!({}))).unwrap())
         .await
         .unwrap();
-    stage.ready("a").await;
+    env.ready("a").await;
     let image = format!("{}/packages/{name}@sha256:{:064}", registry.host, 0);
     assert_eq!(
-        stage.config_map("a-config").await["data"],
+        env.config_map("a-config").await["data"],
         json!({"word": "first", "image": image, "pull": pull_secret(json!({}))})
     );
-    let used = until(&stage, Kind::Version, &version("v1.0.0"), |it| {
+    let used = wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), |it| {
         it["status"]["usedByCount"] == 1 && it["metadata"]["finalizers"][0] == VERSION_FINALIZER
     })
     .await;
@@ -153,25 +157,27 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
         "availableRepositories": [name], "releaseChannels": {name: {"stable": "v1.0.0"}},
         "instances": {namespace: [{"name": "a"}]}, "instancesOverall": 1,
     });
-    until(&stage, Kind::Package, name, |it| it["status"] == aggregate).await;
+    wait_for_catalog_object(&env, Kind::Package, name, |it| it["status"] == aggregate).await;
 
     // The password changes: an upgrade waits for the new one, and sharing it renders the application again.
     registry.require_password(1);
     registry.push(&shop(name, "2.0.0", "second"), "").await;
-    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
-    stage.until("a", "locked out", |it| it["status"].to_string().contains("401 Unauthorized")).await;
+    env.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    env.wait_for_application("a", "locked out", |it| it["status"].to_string().contains("401 Unauthorized")).await;
     edit(json!({"spec": {"registry": {"password": "second-secret"}}})).await;
-    stage.shows("a", "word", json!("second")).await;
-    stage.ready("a").await;
+    env.shows("a", "word", json!("second")).await;
+    env.ready("a").await;
     edit(json!({"spec": {"registry": {"shareCredentialsWith": [namespace]}}})).await;
-    stage
-        .shows(
-            "a",
-            "pull",
-            pull_secret(json!({&registry.host: {"auth": BASE64_STANDARD.encode("test:second-secret")}})),
-        )
-        .await;
-    until(&stage, Kind::Version, &version("v2.0.0"), |it| it["metadata"]["labels"][DRAFT_LABEL] == "false").await;
+    env.shows(
+        "a",
+        "pull",
+        pull_secret(json!({&registry.host: {"auth": BASE64_STANDARD.encode("test:second-secret")}})),
+    )
+    .await;
+    wait_for_catalog_object(&env, Kind::Version, &version("v2.0.0"), |it| {
+        it["metadata"]["labels"][DRAFT_LABEL] == "false"
+    })
+    .await;
 
     // A version that nobody uses goes with its tag.
     std::fs::remove_dir_all(
@@ -179,29 +185,31 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
     )
     .unwrap();
     edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "2"}}})).await;
-    until(&stage, Kind::Version, &version("v1.0.0"), Value::is_null).await;
+    wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), Value::is_null).await;
 
     // The registry is down: nothing is withdrawn, a new process has the bundle on disk, admission has the published schema.
     registry.process.kill().await.unwrap();
     edit(json!({"metadata": {"annotations": {SCAN_ANNOTATION: "3"}}})).await;
-    until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Error" && it["status"]["packagesCount"] == 1)
-        .await;
-    let restarted = |cache| Catalogue::new(stage.cluster.clone(), Vec::new(), cache).bundles(Some(name), name);
-    assert_eq!(restarted(Some(stage.path("data/bundles"))).fetch("2.0.0").await, Ok(shop(name, "2.0.0", "second")));
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| {
+        it["status"]["phase"] == "Error" && it["status"]["packagesCount"] == 1
+    })
+    .await;
+    let restarted = |cache| Catalogue::new(env.cluster.clone(), Vec::new(), cache).bundles(Some(name), name);
+    assert_eq!(restarted(Some(env.path("data/bundles"))).fetch("2.0.0").await, Ok(shop(name, "2.0.0", "second")));
     assert_eq!(restarted(None).fetch("2.0.0").await.unwrap_err().reason, "RegistryUnavailable");
     let [good, bad, absent] =
-        reviews(&stage, [spec("v2.0.0", json!({})), spec("v2.0.0", json!({"word": 1})), spec("v3.0.0", json!({}))])
-            .await;
+        reviews(&env, [spec("v2.0.0", json!({})), spec("v2.0.0", json!({"word": 1})), spec("v3.0.0", json!({}))]).await;
     assert!(good["allowed"] == true && good["warnings"].to_string().contains("left to the installation"), "{good}");
     assert!(bad["status"].to_string().contains("spec.settings.word: BadType"), "{bad}");
     assert!(absent["status"].to_string().contains("no ApplicationPackageVersion"), "{absent}");
 
     // The repository stays for its last application, and takes its versions and packages along.
-    until(&stage, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER).await;
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER)
+        .await;
     request(&client, "DELETE", &format!("{all}/{name}"), json!({})).await;
-    stage.delete("a").await;
+    env.delete("a").await;
     for (kind, name) in [(Kind::Repository, name), (Kind::Version, &version("v2.0.0")), (Kind::Package, name)] {
-        until(&stage, kind, name, Value::is_null).await;
+        wait_for_catalog_object(&env, kind, name, Value::is_null).await;
     }
     operator.stop().await;
 }
@@ -209,64 +217,73 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_waits_for_its_registry_until_the_delete_hooks_are_skipped() {
     let Some(mut registry) = Registry::start().await else { return };
-    let stage = Stage::new().await;
-    let (name, all) = (&format!("r-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let env = OperatorEnv::new().await;
+    let (name, all) = (&format!("r-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
     registry.push(&shop(name, "1.0.0", "first"), "").await;
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
-    stage.request("POST", &all, &repository).await.unwrap();
-    let operator = stage.operator(&[]).await;
+    env.request("POST", &all, &repository).await.unwrap();
+    let operator = env.operator(&[]).await;
     let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
-    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
-    stage.ready("a").await;
+    env.cluster.put_application(&env.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    env.ready("a").await;
     operator.stop().await;
 
     registry.process.kill().await.unwrap();
-    let operator = stage.operator(&[]).await;
-    stage.until("a", "without its package", |it| it["status"].to_string().contains("RegistryUnavailable")).await;
-    stage.cluster.delete_application(&stage.id("a")).await.unwrap();
-    stage
-        .until("a", "waiting", |it| it["status"]["summary"]["tip"].to_string().contains("waits for the package"))
+    let operator = env.operator(&[]).await;
+    env.wait_for_application("a", "without its package", |it| it["status"].to_string().contains("RegistryUnavailable"))
         .await;
-    assert_eq!(stage.config_map("a-config").await["data"]["word"], "first");
+    env.cluster.delete_application(&env.id("a")).await.unwrap();
+    env.wait_for_application("a", "waiting", |it| {
+        it["status"]["summary"]["tip"].to_string().contains("waits for the package")
+    })
+    .await;
+    assert_eq!(env.config_map("a-config").await["data"]["word"], "first");
     let skip = barbless_domain::request::SKIP_DELETE_HOOKS;
-    stage.cluster.annotate_application(&stage.id("a"), skip, Some("true")).await.unwrap();
-    stage.until("a", "gone", Value::is_null).await;
-    assert_eq!(stage.config_map("a-config").await, Value::Null);
-    assert_eq!(stage.list("Secret", "owner=helm").await, [] as [Value; 0]);
+    env.cluster.annotate_application(&env.id("a"), skip, Some("true")).await.unwrap();
+    env.wait_for_application("a", "gone", Value::is_null).await;
+    assert_eq!(env.config_map("a-config").await, Value::Null);
+    assert_eq!(env.list("Secret", "owner=helm").await, [] as [Value; 0]);
     operator.stop().await;
-    stage.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
-    until(&stage, Kind::Repository, name, Value::is_null).await;
+    env.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn folders_are_published_and_a_broken_package_stays_a_draft() {
-    let stage = Stage::new().await;
-    let name = &format!("f-{}", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    let name = &format!("f-{}", env.api.namespace());
     let version = |tag: &str| format!("local-{name}-{tag}");
-    stage.publish(&plain(name, "1.0.0", "category: Shops"));
-    stage.publish(&plain(name, "2.0.0", "catgory: Shops"));
-    stage.install("a", name, json!({})).await;
-    let scanner = scanner(&stage).await;
-    until(&stage, Kind::Version, &version("v1.0.0"), |it| it["status"]["packageMetadata"]["category"] == "Shops").await;
-    let broken =
-        until(&stage, Kind::Version, &version("v2.0.0"), |it| condition(it, "MetadataLoaded") == "False/UnknownKey")
-            .await;
+    env.publish(&plain(name, "1.0.0", "category: Shops"));
+    env.publish(&plain(name, "2.0.0", "catgory: Shops"));
+    env.install("a", name, json!({})).await;
+    let scanner = scanner(&env).await;
+    wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), |it| {
+        it["status"]["packageMetadata"]["category"] == "Shops"
+    })
+    .await;
+    let broken = wait_for_catalog_object(&env, Kind::Version, &version("v2.0.0"), |it| {
+        condition(it, "MetadataLoaded") == "False/UnknownKey"
+    })
+    .await;
     assert_eq!(broken["metadata"]["labels"][DRAFT_LABEL], "true");
-    std::fs::rename(stage.path("packages").join(name), stage.path("removed")).unwrap();
-    until(&stage, Kind::Version, &version("v2.0.0"), Value::is_null).await;
-    until(&stage, Kind::Version, &version("v1.0.0"), |it| it["metadata"]["labels"][EXISTS_LABEL] == "false").await;
-    stage.delete("a").await;
-    until(&stage, Kind::Version, &version("v1.0.0"), Value::is_null).await;
+    std::fs::rename(env.path("packages").join(name), env.path("removed")).unwrap();
+    wait_for_catalog_object(&env, Kind::Version, &version("v2.0.0"), Value::is_null).await;
+    wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), |it| {
+        it["metadata"]["labels"][EXISTS_LABEL] == "false"
+    })
+    .await;
+    env.delete("a").await;
+    wait_for_catalog_object(&env, Kind::Version, &version("v1.0.0"), Value::is_null).await;
     drop(scanner);
 
     // Two versions whose usual names are the same get an object each.
     let ids = [(name.clone(), "b-c"), (format!("{name}-b"), "c")]
         .map(|(repository, package)| VersionId::new(Some(&repository), package, "1.0.0").unwrap());
     for (index, id) in ids.iter().enumerate() {
-        stage.cluster.publish_version(id, Ok(&json!({}))).await.unwrap();
+        env.cluster.publish_version(id, Ok(&json!({}))).await.unwrap();
         assert_eq!(
-            stage.cluster.package_version(id).await.unwrap().unwrap()["metadata"]["name"],
+            env.cluster.package_version(id).await.unwrap().unwrap()["metadata"]["name"],
             id.object_names()[index]
         );
     }
@@ -275,46 +292,52 @@ async fn folders_are_published_and_a_broken_package_stays_a_draft() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replaced_tag_and_a_pruned_repository_have_remedies_that_work() {
     let Some(registry) = Registry::start().await else { return };
-    let stage = Stage::new().await;
-    let (name, all) = (&format!("r-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let env = OperatorEnv::new().await;
+    let (name, all) = (&format!("r-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
     let (version, path) = (format!("{name}-{name}-v1.0.0"), format!("{all}/{name}"));
     registry.push(&shop(name, "1.0.0", "first"), "").await;
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
-    stage.request("POST", &all, &repository).await.unwrap();
-    let operator = stage.operator(&[]).await;
+    env.request("POST", &all, &repository).await.unwrap();
+    let operator = env.operator(&[]).await;
     let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
-    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
-    stage.ready("a").await;
+    env.cluster.put_application(&env.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    env.ready("a").await;
     let is_held =
         |it: &Value| it["metadata"]["finalizers"][0] == VERSION_FINALIZER && it["status"]["bundle"].is_object();
-    let pinned = until(&stage, Kind::Version, &version, is_held).await["status"]["bundle"]["digest"].clone();
+    let pinned =
+        wait_for_catalog_object(&env, Kind::Version, &version, is_held).await["status"]["bundle"]["digest"].clone();
     operator.stop().await;
 
     registry.push(&shop(name, "1.0.0", "second"), "--force").await;
     let revision = pinned.as_str().unwrap().replace(':', "/");
     let manifests = format!("storage/docker/registry/v2/repositories/packages/{name}/_manifests");
     std::fs::remove_dir_all(registry.path(&format!("{manifests}/revisions/{revision}"))).unwrap();
-    let operator = stage.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     let remedy = format!("kubectl delete apv {version}");
-    stage.until("a", "without its package", |it| it["status"]["summary"].to_string().contains(&remedy)).await;
-    stage.request("DELETE", &format!("/apis/{API}/applicationpackageversions/{version}"), &json!({})).await.unwrap();
+    env.wait_for_application("a", "without its package", |it| it["status"]["summary"].to_string().contains(&remedy))
+        .await;
+    env.request("DELETE", &format!("/apis/{API}/applicationpackageversions/{version}"), &json!({})).await.unwrap();
     let is_new = |it: &Value| is_held(it) && it["status"]["bundle"]["digest"] != pinned;
-    assert!(until(&stage, Kind::Version, &version, is_new).await["metadata"]["deletionTimestamp"].is_null());
-    stage.shows("a", "word", json!("second")).await;
+    assert!(
+        wait_for_catalog_object(&env, Kind::Version, &version, is_new).await["metadata"]["deletionTimestamp"].is_null()
+    );
+    env.shows("a", "word", json!("second")).await;
 
-    until(&stage, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER).await;
-    stage.request("DELETE", &path, &json!({})).await.unwrap();
-    let waiting = until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Terminating").await;
-    assert!(waiting["status"]["message"].to_string().contains(&format!("{}/a", stage.api.namespace())), "{waiting}");
-    stage.request("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await.unwrap();
-    stage.request("POST", &all, &repository).await.unwrap();
-    until(&stage, Kind::Repository, name, |it| it["status"]["phase"] == "Active").await;
-    until(&stage, Kind::Version, &version, is_new).await;
-    stage.ready("a").await;
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| it["metadata"]["finalizers"][0] == REPOSITORY_FINALIZER)
+        .await;
+    env.request("DELETE", &path, &json!({})).await.unwrap();
+    let waiting =
+        wait_for_catalog_object(&env, Kind::Repository, name, |it| it["status"]["phase"] == "Terminating").await;
+    assert!(waiting["status"]["message"].to_string().contains(&format!("{}/a", env.api.namespace())), "{waiting}");
+    env.request("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await.unwrap();
+    env.request("POST", &all, &repository).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| it["status"]["phase"] == "Active").await;
+    wait_for_catalog_object(&env, Kind::Version, &version, is_new).await;
+    env.ready("a").await;
 
-    stage.delete("a").await;
+    env.delete("a").await;
     operator.stop().await;
-    stage.request("DELETE", &path, &json!({})).await.unwrap();
-    until(&stage, Kind::Repository, name, Value::is_null).await;
+    env.request("DELETE", &path, &json!({})).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
 }

@@ -4,11 +4,9 @@ use barbless_domain::package::PackageSource;
 use barbless_domain::request::{TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::{Value, json};
 
-use super::chart::{Object, config_map, deployment, job, secret};
-use super::helm_secret;
 use super::identity::restart;
-use super::site::{pack, unpack};
-use crate::world::{Running, World, nothing, package};
+use crate::support::chart::{Object, config_map, deployment, job, secret};
+use crate::support::{TestApplication, TestEngine, helm_secret, nothing, pack, package, unpack};
 
 const PASSWORD: &str = "from-helm-values";
 
@@ -30,38 +28,38 @@ fn bare() -> PackageSource {
 }
 
 /// Installs what Helm made of [`templates`], and `more`.
-async fn helm_install(more: &[Object]) -> World {
-    let world = World::new().await;
+async fn helm_install(more: &[Object]) -> TestEngine {
+    let engine = TestEngine::new().await;
     let objects = [&[web("r", "0123abcd", "earlier"), login(PASSWORD)], more].concat();
-    let mut record = helm_secret(world.namespace(), 1, "deployed", &objects.iter().collect::<Vec<_>>());
+    let mut record = helm_secret(engine.namespace(), 1, "deployed", &objects.iter().collect::<Vec<_>>());
     let mut release = unpack(&record.0);
     release["config"] = json!({"auth": {"password": PASSWORD}});
     release["chart"]["metadata"]["version"] = json!("1.0.0");
     record.0["data"]["release"] = pack(&release).into();
     for object in objects.into_iter().chain([record]) {
         let object = object.label("app.kubernetes.io/managed-by", "Helm").note("meta.helm.sh/release-name", "r");
-        let object = object.note("meta.helm.sh/release-namespace", world.namespace());
-        world.cluster.apply_object("helm", world.namespace(), &object.0).await.unwrap();
+        let object = object.note("meta.helm.sh/release-namespace", engine.namespace());
+        engine.cluster.apply_object("helm", engine.namespace(), &object.0).await.unwrap();
     }
-    world
+    engine
 }
 
-async fn adopt(world: &World, source: PackageSource, templates: &[Object]) -> Running {
+async fn adopt(engine: &TestEngine, source: PackageSource, templates: &[Object]) -> TestApplication {
     let documents: Vec<_> = templates.iter().map(|it| format!("{:#}", it.0)).collect();
     let source =
         source.with("values.yaml", "auth: {password: default}").with("templates/a.yaml", &documents.join("\n---\n"));
-    let app = world.install("r", source, nothing()).await;
+    let app = engine.install("r", source, nothing()).await;
     assert_eq!(app.failure().await.reason, "ReleaseOfHelm");
-    world.cluster.annotate_application(&app.id, TAKE_OVER, Some("true")).await.unwrap();
+    engine.cluster.annotate_application(&app.id, TAKE_OVER, Some("true")).await.unwrap();
     app.wait("asked to adopt", |app| app.desired().is_some_and(|it| it.take_over)).await;
     app
 }
 
-async fn pod_annotations(app: &Running) -> Value {
+async fn pod_annotations(app: &TestApplication) -> Value {
     app.object("apps/v1", "Deployment", "r").await.unwrap()["spec"]["template"]["metadata"]["annotations"].clone()
 }
 
-async fn assert_undisturbed(app: &Running) {
+async fn assert_undisturbed(app: &TestApplication) {
     assert_eq!(pod_annotations(app).await, json!({"checksum/secret": "0123abcd", "roll": "earlier"}));
     assert_eq!(app.object("v1", "Secret", "login").await.unwrap()["data"]["password"], "ZnJvbS1oZWxtLXZhbHVlcw==");
     let application = app.object("deckhouse.io/v1alpha1", "Application", "r").await.unwrap();
@@ -70,13 +68,13 @@ async fn assert_undisturbed(app: &Running) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn names_values_and_pods_stay_until_a_setting_changes_them() {
-    let world = helm_install(&[]).await;
-    let app = adopt(&world, bare(), &[templates(), vec![job("migrate").hook("pre-upgrade")]].concat()).await;
+    let engine = helm_install(&[]).await;
+    let app = adopt(&engine, bare(), &[templates(), vec![job("migrate").hook("pre-upgrade")]].concat()).await;
     app.ready().await;
     assert_undisturbed(&app).await;
     assert_eq!(app.object("batch/v1", "Job", "migrate").await, None);
 
-    world.cluster.annotate_application(&app.id, TAKE_OVER, None).await.unwrap();
+    engine.cluster.annotate_application(&app.id, TAKE_OVER, None).await.unwrap();
     app.change(json!({"auth": {"user": "reader"}})).await;
     let app = restart(app).await;
     app.ready().await;
@@ -98,9 +96,9 @@ async fn a_package_keeps_helm_values_that_are_none_of_its_settings() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disruptive_adoption_shows_the_difference_and_waits_for_consent() {
     let token = secret("token").set("/stringData", json!({"old": PASSWORD}));
-    let world = helm_install(&[config_map("dropped"), token]).await;
+    let engine = helm_install(&[config_map("dropped"), token]).await;
     let web = deployment("r").set("/spec/template/spec/containers/0/image", json!("newer"));
-    let app = adopt(&world, bare(), &[web, login("x{{ randAlpha 9 | sha1sum }}"), secret("token")]).await;
+    let app = adopt(&engine, bare(), &[web, login("x{{ randAlpha 9 | sha1sum }}"), secret("token")]).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "AdoptionBlocked", "{failure:?}");
     for part in [
@@ -113,9 +111,9 @@ async fn a_disruptive_adoption_shows_the_difference_and_waits_for_consent() {
         assert!(failure.message.contains(part), "{part}: {failure:?}");
     }
     assert_undisturbed(&app).await;
-    assert!(world.cluster.release_history(&app.id).await.unwrap().is_empty(), "the release is still Helm's");
+    assert!(engine.cluster.release_history(&app.id).await.unwrap().is_empty(), "the release is still Helm's");
 
-    world.cluster.annotate_application(&app.id, TAKE_OVER_ALLOW_CHANGES, Some("true")).await.unwrap();
+    engine.cluster.annotate_application(&app.id, TAKE_OVER_ALLOW_CHANGES, Some("true")).await.unwrap();
     app.ready().await;
     assert_eq!(app.object("v1", "ConfigMap", "dropped").await, None);
     assert_eq!(app.object("v1", "Secret", "token").await.unwrap()["data"]["old"], Value::Null);
@@ -123,8 +121,8 @@ async fn a_disruptive_adoption_shows_the_difference_and_waits_for_consent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_immutable_field_blocks_the_adoption_and_deleting_the_application_leaves_the_release() {
-    let world = helm_install(&[]).await;
-    let app = adopt(&world, bare(), &[deployment("other").set("/metadata/name", json!("r")), login(PASSWORD)]).await;
+    let engine = helm_install(&[]).await;
+    let app = adopt(&engine, bare(), &[deployment("other").set("/metadata/name", json!("r")), login(PASSWORD)]).await;
     let failure = app.failure().await;
     assert!(failure.message.contains("immutable") && failure.message.contains(".spec.selector"), "{failure:?}");
     assert_undisturbed(&app).await;

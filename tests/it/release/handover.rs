@@ -10,9 +10,7 @@ use barbless_domain::request::{TAKE_OVER, TAKE_OVER_FROM};
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::site::{pack, unpack};
-use crate::cli::text;
-use crate::operator::{Stage, eventually};
+use crate::support::{OperatorEnv, eventually, pack, text, unpack};
 
 const TEMPLATES: &str = r#"apiVersion: v1
 kind: ConfigMap
@@ -54,10 +52,10 @@ spec:
 "#;
 
 /// A cluster with the chart `shop`, and an API on a port on which Helm's field manager has this name.
-async fn stage(manager: &'static str) -> (Stage, AbortOnDropHandle<()>) {
-    let stage = Stage::new().await;
-    grant(&stage, &[]);
-    let chart = stage.path("packages/shop");
+async fn new_env(manager: &'static str) -> (OperatorEnv, AbortOnDropHandle<()>) {
+    let env = OperatorEnv::new().await;
+    grant(&env, &[]);
+    let chart = env.path("packages/shop");
     std::fs::create_dir_all(chart.join("templates")).unwrap();
     for (path, content) in [
         ("Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n"),
@@ -71,107 +69,106 @@ async fn stage(manager: &'static str) -> (Stage, AbortOnDropHandle<()>) {
         *request.uri_mut() = uri.parse().unwrap();
         request
     });
-    let server = stage.serve(stage.api.router().layer(rename)).await;
-    (stage, server)
+    let server = env.serve(env.api.router().layer(rename)).await;
+    (env, server)
 }
 
-fn grant(stage: &Stage, take_over_from: &[&str]) {
+fn grant(env: &OperatorEnv, take_over_from: &[&str]) {
     let permissions = json!([{"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]}]);
-    stage.configure(
+    env.configure(
         &json!({}),
         &json!([{"packages": ["*"], "permissions": permissions, "takeOverFrom": take_over_from}]),
     );
 }
 
 /// Runs Helm in the folder of the packages.
-async fn helm(stage: &Stage, line: &str) -> String {
+async fn helm(env: &OperatorEnv, line: &str) -> String {
     let mut helm = tokio::process::Command::new("helm");
-    helm.args(line.split(' ')).current_dir(stage.path("packages")).env("KUBECONFIG", stage.path("kubeconfig"));
-    helm.env("KUBECACHEDIR", stage.path("cache")).env("NO_PROXY", "127.0.0.1").env_remove("HELM_NAMESPACE");
+    helm.args(line.split(' ')).current_dir(env.path("packages")).env("KUBECONFIG", env.path("kubeconfig"));
+    helm.env("KUBECACHEDIR", env.path("cache")).env("NO_PROXY", "127.0.0.1").env_remove("HELM_NAMESPACE");
     let output = helm.stdin(Stdio::null()).output().await.expect("helm must be on the PATH; tests/run installs it");
     assert!(output.status.success(), "helm {line}: {}", text(&output.stderr));
     text(&output.stdout)
 }
 
-async fn eject(stage: &Stage, arguments: &[&str]) -> Output {
-    stage.program().arg("eject").args(arguments).stdin(Stdio::null()).output().await.unwrap()
+async fn eject(env: &OperatorEnv, arguments: &[&str]) -> Output {
+    env.program().arg("eject").args(arguments).stdin(Stdio::null()).output().await.unwrap()
 }
 
-async fn ejected(stage: &Stage, arguments: &[&str]) -> String {
-    let output = eject(stage, arguments).await;
+async fn ejected(env: &OperatorEnv, arguments: &[&str]) -> String {
+    let output = eject(env, arguments).await;
     assert!(output.status.success(), "{}", text(&output.stderr));
     text(&output.stdout)
 }
 
-async fn adopt(stage: &Stage, annotations: &[(&str, &str)]) {
+async fn adopt(env: &OperatorEnv, annotations: &[(&str, &str)]) {
     let annotations = Value::from_iter([(TAKE_OVER, "true")].iter().chain(annotations).copied());
     let application = json!({
         "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
         "metadata": {"name": "shop", "annotations": annotations},
         "spec": {"packageName": "shop", "packageVersion": "1.0.0"},
     });
-    stage.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
 }
 
 /// What no step of a migration may change.
-async fn running(stage: &Stage) -> Value {
-    let (secret, web) =
-        (stage.object("v1", "Secret", "login").await, stage.object("apps/v1", "Deployment", "web").await);
+async fn running(env: &OperatorEnv) -> Value {
+    let (secret, web) = (env.object("v1", "Secret", "login").await, env.object("apps/v1", "Deployment", "web").await);
     assert!(secret["data"]["password"].is_string(), "{secret}");
     json!([secret["data"], secret["metadata"]["uid"], web["spec"], web["metadata"]["uid"]])
 }
 
-async fn config(stage: &Stage) -> Value {
-    stage.config_map("shop-config").await["data"].take()
+async fn config(env: &OperatorEnv) -> Value {
+    env.config_map("shop-config").await["data"].take()
 }
 
-async fn second_step(stage: &Stage) {
-    stage.change("shop", json!({"settings": {"step": 2}})).await;
-    stage.shows("shop", "step", json!("2")).await;
-    stage.ready("shop").await;
-    assert_eq!(config(stage).await, json!({"word": "mine", "step": "2", "early": "yes"}));
+async fn second_step(env: &OperatorEnv) {
+    env.change("shop", json!({"settings": {"step": 2}})).await;
+    env.shows("shop", "step", json!("2")).await;
+    env.ready("shop").await;
+    assert_eq!(config(env).await, json!({"word": "mine", "step": "2", "early": "yes"}));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_release_goes_from_helm_to_the_operator_and_back_twice() {
-    let (stage, _server) = stage("helm").await;
-    helm(&stage, "install shop ./shop --set word=mine").await;
-    let (before, _operator) = (running(&stage).await, stage.operator(&[]).await);
-    adopt(&stage, &[]).await;
-    stage.ready("shop").await;
-    second_step(&stage).await;
+    let (env, _server) = new_env("helm").await;
+    helm(&env, "install shop ./shop --set word=mine").await;
+    let (before, _operator) = (running(&env).await, env.operator(&[]).await);
+    adopt(&env, &[]).await;
+    env.ready("shop").await;
+    second_step(&env).await;
 
-    let refused = eject(&stage, &["shop"]).await;
+    let refused = eject(&env, &["shop"]).await;
     assert!(text(&refused.stderr).contains("ConfirmationRequired"), "{}", text(&refused.stderr));
-    assert_eq!(stage.ready("shop").await["spec"]["deletionPolicy"], Value::Null);
-    assert!(ejected(&stage, &["shop", "--yes"]).await.contains("no hooks of its own"));
-    assert_eq!(stage.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
+    assert_eq!(env.ready("shop").await["spec"]["deletionPolicy"], Value::Null);
+    assert!(ejected(&env, &["shop", "--yes"]).await.contains("no hooks of its own"));
+    assert_eq!(env.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
 
     // Helm has not rendered anything since, and the records are still its own.
-    adopt(&stage, &[]).await;
-    stage.ready("shop").await;
-    ejected(&stage, &["shop", "--yes"]).await;
-    helm(&stage, "upgrade shop ./shop --reuse-values --set step=3").await;
-    assert_eq!(config(&stage).await, json!({"word": "mine", "step": "3"}));
-    assert_eq!(running(&stage).await, before);
-    assert_eq!(stage.list("Secret", "packages.deckhouse.io/instance").await, Vec::<Value>::new());
+    adopt(&env, &[]).await;
+    env.ready("shop").await;
+    ejected(&env, &["shop", "--yes"]).await;
+    helm(&env, "upgrade shop ./shop --reuse-values --set step=3").await;
+    assert_eq!(config(&env).await, json!({"word": "mine", "step": "3"}));
+    assert_eq!(running(&env).await, before);
+    assert_eq!(env.list("Secret", "packages.deckhouse.io/instance").await, Vec::<Value>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_ejection_is_finished_without_the_operator_and_keeps_the_defaults() {
-    let (stage, _server) = stage("helm").await;
-    let operator = stage.operator(&[]).await;
-    stage.install("shop", "shop", json!({})).await;
-    stage.ready("shop").await;
+    let (env, _server) = new_env("helm").await;
+    let operator = env.operator(&[]).await;
+    env.install("shop", "shop", json!({})).await;
+    env.ready("shop").await;
     operator.stop().await;
-    let before = running(&stage).await;
-    let marks = stage.config_map("shop-config").await["metadata"]["annotations"].take();
+    let before = running(&env).await;
+    let marks = env.config_map("shop-config").await["metadata"]["annotations"].take();
     assert_eq!(
         marks,
-        json!({"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": stage.api.namespace()})
+        json!({"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": env.api.namespace()})
     );
 
-    let waiting = eject(&stage, &["shop", "--yes", "--timeout=1s"]).await;
+    let waiting = eject(&env, &["shop", "--yes", "--timeout=1s"]).await;
     assert!(text(&waiting.stderr).contains("--remove-finalizer"), "{}", text(&waiting.stderr));
     assert!(text(&waiting.stdout).contains("generate these Secret keys: login/password"), "{}", text(&waiting.stdout));
     let refuse = axum::middleware::from_fn(async |request: Request, next: Next| {
@@ -181,73 +178,73 @@ async fn an_interrupted_ejection_is_finished_without_the_operator_and_keeps_the_
             false => next.run(request).await,
         }
     });
-    let _broken = stage.serve(stage.api.router().layer(refuse)).await;
-    assert!(!eject(&stage, &["shop", "--yes", "--remove-finalizer"]).await.status.success());
-    let _repaired = stage.serve(stage.api.router()).await;
-    assert_eq!(stage.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
-    assert!(ejected(&stage, &["shop", "--yes"]).await.contains("now belongs to Helm"));
-    assert!(ejected(&stage, &["shop", "--yes"]).await.contains("already belongs to Helm"));
+    let _broken = env.serve(env.api.router().layer(refuse)).await;
+    assert!(!eject(&env, &["shop", "--yes", "--remove-finalizer"]).await.status.success());
+    let _repaired = env.serve(env.api.router()).await;
+    assert_eq!(env.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
+    assert!(ejected(&env, &["shop", "--yes"]).await.contains("now belongs to Helm"));
+    assert!(ejected(&env, &["shop", "--yes"]).await.contains("already belongs to Helm"));
 
-    helm(&stage, "upgrade shop ./shop --reuse-values --set step=3").await;
-    assert_eq!(config(&stage).await, json!({"word": "default", "step": "3"}));
-    assert_eq!(running(&stage).await, before);
+    helm(&env, "upgrade shop ./shop --reuse-values --set step=3").await;
+    assert_eq!(config(&env).await, json!({"word": "default", "step": "3"}));
+    assert_eq!(running(&env).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn adoption_and_ejection_follow_the_release_name() {
     const NAME: &str = "a-release-name-of-more-than-24-characters";
-    let (stage, _server) = stage("helm").await;
-    helm(&stage, &format!("install {NAME} ./shop --set word=mine")).await;
-    let (before, _operator) = (running(&stage).await, stage.operator(&[]).await);
+    let (env, _server) = new_env("helm").await;
+    helm(&env, &format!("install {NAME} ./shop --set word=mine")).await;
+    let (before, _operator) = (running(&env).await, env.operator(&[]).await);
     let application = json!({
         "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
         "metadata": {"name": "shop", "annotations": {TAKE_OVER: "true"}},
         "spec": {"packageName": "shop", "packageVersion": "1.0.0", "release": {"name": NAME}},
     });
-    stage.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
-    stage.ready("shop").await;
-    ejected(&stage, &[NAME, "--yes"]).await;
-    assert_eq!(stage.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
-    helm(&stage, &format!("upgrade {NAME} ./shop --reuse-values --set step=3")).await;
-    let config = stage.config_map(&format!("{NAME}-config")).await;
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
+    env.ready("shop").await;
+    ejected(&env, &[NAME, "--yes"]).await;
+    assert_eq!(env.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
+    helm(&env, &format!("upgrade {NAME} ./shop --reuse-values --set step=3")).await;
+    let config = env.config_map(&format!("{NAME}-config")).await;
     assert_eq!(config["data"], json!({"word": "mine", "step": "3"}));
-    assert_eq!(running(&stage).await, before);
+    assert_eq!(running(&env).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_are_adopted_from_any_program_that_embeds_helm() {
     for (manager, server_side) in [("helm-controller", true), ("terraform-provider-helm_v3", false)] {
-        let (stage, _server) = stage(manager).await;
-        helm(&stage, &format!("install shop ./shop --set word=mine --server-side={server_side}")).await;
-        assert_eq!(stage.config_map("shop-config").await["metadata"]["managedFields"][0]["manager"], manager);
+        let (env, _server) = new_env(manager).await;
+        helm(&env, &format!("install shop ./shop --set word=mine --server-side={server_side}")).await;
+        assert_eq!(env.config_map("shop-config").await["metadata"]["managedFields"][0]["manager"], manager);
         let note = json!({"metadata": {"annotations": {"note": "kept"}}});
-        stage.send("PATCH", "api/v1", "configmaps/shop-config?fieldManager=somebody", &note).await.unwrap();
-        let (before, _operator) = (running(&stage).await, stage.operator(&[]).await);
-        adopt(&stage, &[]).await;
-        stage.ready("shop").await;
-        second_step(&stage).await;
-        assert_eq!(running(&stage).await, before);
-        assert_eq!(stage.config_map("shop-config").await["metadata"]["annotations"]["note"], "kept");
+        env.send("PATCH", "api/v1", "configmaps/shop-config?fieldManager=somebody", &note).await.unwrap();
+        let (before, _operator) = (running(&env).await, env.operator(&[]).await);
+        adopt(&env, &[]).await;
+        env.ready("shop").await;
+        second_step(&env).await;
+        assert_eq!(running(&env).await, before);
+        assert_eq!(env.config_map("shop-config").await["metadata"]["annotations"]["note"], "kept");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_in_another_namespace_need_a_grant_and_must_be_those_of_this_namespace() {
-    let (stage, _server) = stage("helm-controller").await;
-    helm(&stage, "install shop ./shop").await;
-    helm(&stage, "upgrade shop ./shop --set word=mine").await;
-    let storage = format!("{}-flux", stage.api.namespace());
-    stage.request("POST", "/api/v1/namespaces", &json!({"metadata": {"name": storage}})).await.unwrap();
+    let (env, _server) = new_env("helm-controller").await;
+    helm(&env, "install shop ./shop").await;
+    helm(&env, "upgrade shop ./shop --set word=mine").await;
+    let storage = format!("{}-flux", env.api.namespace());
+    env.request("POST", "/api/v1/namespaces", &json!({"metadata": {"name": storage}})).await.unwrap();
     let secrets = format!("/api/v1/namespaces/{storage}/secrets");
     let store = async |mut record: Value, name: &str| {
         record["metadata"] = json!({"name": name, "labels": record["metadata"]["labels"]});
-        stage.request("POST", &secrets, &record).await.unwrap();
+        env.request("POST", &secrets, &record).await.unwrap();
     };
-    let records = stage.list("Secret", "owner=helm").await;
+    let records = env.list("Secret", "owner=helm").await;
     for record in &records {
         let name = record["metadata"]["name"].as_str().unwrap();
         store(record.clone(), name).await;
-        stage.send("DELETE", "api/v1", &format!("secrets/{name}"), &json!({})).await.unwrap();
+        env.send("DELETE", "api/v1", &format!("secrets/{name}"), &json!({})).await.unwrap();
     }
     let (mut foreign, mut release) = (records[1].clone(), unpack(&records[1]));
     (release["namespace"], release["version"], release["config"]) =
@@ -255,31 +252,31 @@ async fn records_in_another_namespace_need_a_grant_and_must_be_those_of_this_nam
     foreign["data"]["release"] = pack(&release).into();
     store(foreign, "sh.helm.release.v1.shop.v9").await;
 
-    let (before, _operator) = (running(&stage).await, stage.operator(&[]).await);
-    adopt(&stage, &[(TAKE_OVER_FROM, &storage)]).await;
-    stage.until("shop", "denied", |it| it["status"].to_string().contains("takeOverFrom")).await;
-    assert_eq!(stage.list("Secret", "owner=helm").await, Vec::<Value>::new());
+    let (before, _operator) = (running(&env).await, env.operator(&[]).await);
+    adopt(&env, &[(TAKE_OVER_FROM, &storage)]).await;
+    env.wait_for_application("shop", "denied", |it| it["status"].to_string().contains("takeOverFrom")).await;
+    assert_eq!(env.list("Secret", "owner=helm").await, Vec::<Value>::new());
 
-    grant(&stage, &[&storage]);
-    stage.ready("shop").await;
-    second_step(&stage).await;
-    assert_eq!(running(&stage).await, before);
-    let history = stage.cluster.release_history(&stage.id("shop")).await.unwrap();
+    grant(&env, &[&storage]);
+    env.ready("shop").await;
+    second_step(&env).await;
+    assert_eq!(running(&env).await, before);
+    let history = env.cluster.release_history(&env.id("shop")).await.unwrap();
     assert_eq!(Vec::from_iter(history.iter().map(|it| it.revision).take(3)), [1, 2, 3]);
-    let left = stage.request("GET", &secrets, &Value::Null).await.unwrap();
+    let left = env.request("GET", &secrets, &Value::Null).await.unwrap();
     let left = Vec::from_iter(left["items"].as_array().unwrap().iter().map(|it| &it["metadata"]["name"]));
     assert_eq!(left, ["sh.helm.release.v1.shop.v9"]);
-    stage.request("DELETE", &format!("/api/v1/namespaces/{storage}"), &json!({})).await.unwrap();
+    env.request("DELETE", &format!("/api/v1/namespaces/{storage}"), &json!({})).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_duplicate_variable_is_named_as_the_cause_of_a_blocked_adoption() {
-    let (stage, _server) = stage("helm").await;
-    helm(&stage, "install shop ./shop --set duplicate=hidden-value --server-side=false").await;
-    let _operator = stage.operator(&[]).await;
-    adopt(&stage, &[]).await;
+    let (env, _server) = new_env("helm").await;
+    helm(&env, "install shop ./shop --set duplicate=hidden-value --server-side=false").await;
+    let _operator = env.operator(&[]).await;
+    adopt(&env, &[]).await;
     let status = eventually("a blocked adoption", async || {
-        let status = stage.object("deckhouse.io/v1alpha1", "Application", "shop").await["status"].to_string();
+        let status = env.object("deckhouse.io/v1alpha1", "Application", "shop").await["status"].to_string();
         if status.contains("AdoptionBlocked") { Ok(status) } else { Err(status) }
     })
     .await;

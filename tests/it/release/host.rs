@@ -1,10 +1,10 @@
-//! O35, O36 and what the loop of an application makes of the rows: templates that look at the cluster, objects that are
+//! Releases in the loop of an application: templates that look at the cluster, objects that are
 //! missing, reconciliations that find nothing to do.
 
 use barbless_domain::package::PackageSource;
 use serde_json::json;
 
-use crate::world::{World, nothing, package};
+use crate::support::{TestEngine, nothing, package};
 
 const SCHEMA: &str = "type: object\nproperties:\n  again:\n    type: integer\n    default: 0\n";
 
@@ -21,11 +21,11 @@ fn looking(template: &str) -> PackageSource {
 
 /// The trap of every chart that makes something only if it is not there: the next upgrade deletes it.
 #[tokio::test(flavor = "multi_thread")]
-async fn o35_what_is_only_rendered_when_it_is_missing_goes_with_the_next_upgrade() {
-    let world = World::new().await;
+async fn what_is_only_rendered_when_it_is_missing_goes_with_the_next_upgrade() {
+    let engine = TestEngine::new().await;
     let template = "{{ if not (lookup \"v1\" \"ConfigMap\" .Release.Namespace \"a\") }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  \
         name: a\n{{ else }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b\ndata: {again: '{{ .Values.again }}'}\n{{ end }}";
-    let app = world.install("looks", looking(template), nothing()).await;
+    let app = engine.install("looks", looking(template), nothing()).await;
     app.ready().await;
     assert!(app.object("v1", "ConfigMap", "a").await.is_some());
     app.change(json!({"again": 1})).await;
@@ -35,11 +35,11 @@ async fn o35_what_is_only_rendered_when_it_is_missing_goes_with_the_next_upgrade
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn o36_a_lookup_of_an_unknown_kind_fails_and_applies_nothing() {
-    let world = World::new().await;
+async fn a_lookup_of_an_unknown_kind_fails_and_applies_nothing() {
+    let engine = TestEngine::new().await;
     let template = "{{ $it := lookup \"nope.io/v1\" \"Zed\" .Release.Namespace \"a\" }}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  \
         name: a\n";
-    let app = world.install("looks", looking(template), nothing()).await;
+    let app = engine.install("looks", looking(template), nothing()).await;
     let failure = app.failure().await;
     let expected = "unable to get apiresource from unstructured: nope.io/v1, Kind=Zed";
     assert!(failure.message.contains(expected), "{failure:?}");
@@ -50,14 +50,14 @@ async fn o36_a_lookup_of_an_unknown_kind_fails_and_applies_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reconciliation_brings_back_what_somebody_deleted() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = looking("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\n");
-    let app = world.install("looks", source, nothing()).await;
+    let app = engine.install("looks", source, nothing()).await;
     app.ready().await;
     let before = app.object("v1", "ConfigMap", "a").await.unwrap();
-    let client = world.api.client();
+    let client = engine.api.client();
     let kind = kube::api::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "v1", "ConfigMap"));
-    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(client, world.namespace(), &kind);
+    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(client, engine.namespace(), &kind);
     api.delete("a", &kube::api::DeleteParams::default()).await.unwrap();
     app.change(json!({"again": 1})).await;
     app.wait("reconciled", |app| app.is_idle() && app.status().observed_generation == 2).await;
@@ -67,14 +67,14 @@ async fn a_reconciliation_brings_back_what_somebody_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reconciliation_without_a_change_writes_no_object_and_no_revision() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let source = looking("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\n");
-    let app = world.install("looks", source, nothing()).await;
+    let app = engine.install("looks", source, nothing()).await;
     app.ready().await;
-    world.api.clear_journal();
+    engine.api.clear_journal();
     app.change(json!({"again": 1})).await;
     app.wait("reconciled", |app| app.is_idle() && app.status().observed_generation == 2).await;
-    let writes: Vec<String> = world
+    let writes: Vec<String> = engine
         .api
         .writes()
         .iter()
@@ -82,7 +82,7 @@ async fn a_reconciliation_without_a_change_writes_no_object_and_no_revision() {
         .map(ToString::to_string)
         .collect();
     assert_eq!(writes, Vec::<String>::new());
-    let lists = world.api.journal().into_iter().filter(|it| it.verb == "list" && it.resource == "configmaps");
+    let lists = engine.api.journal().into_iter().filter(|it| it.verb == "list" && it.resource == "configmaps");
     assert!(lists.count() <= 1);
 }
 
@@ -93,8 +93,8 @@ async fn a_password_of_a_template_differs_between_releases_and_stays_in_one() {
         password: {{ randAlphaNum 20 | quote }}\n  again: {{ .Application.Settings.again | quote }}\n";
     let mut passwords = Vec::new();
     for _ in 0..2 {
-        let world = World::new().await;
-        let app = world.install("looks", looking(template), nothing()).await;
+        let engine = TestEngine::new().await;
+        let app = engine.install("looks", looking(template), nothing()).await;
         app.ready().await;
         let before = app.object("v1", "ConfigMap", "a").await.unwrap();
         app.change(json!({"again": 1})).await;

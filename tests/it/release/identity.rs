@@ -6,10 +6,8 @@ use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::json;
 
-use super::Site;
-use super::chart::{chart, config_map, deployment, service};
-use super::site::{pack, unpack};
-use crate::world::{Running, World, nothing, package};
+use crate::support::chart::{chart, config_map, deployment, service};
+use crate::support::{TestApplication, TestEngine, TestRelease, nothing, pack, package, unpack};
 
 /// A package whose only object is named after the release, with more lines in `package.yaml`.
 fn named(lines: &str) -> PackageSource {
@@ -19,12 +17,12 @@ fn named(lines: &str) -> PackageSource {
     PackageSource::new().with("package.yaml", &format!("{manifest}{lines}")).with("templates/a.yaml", template)
 }
 
-pub(crate) async fn restart(app: Running) -> Running {
-    crate::world::stop(&app.handle).await;
-    app.world.begin(&app.id, &app.shelf, Grants::AsAsked)
+pub(crate) async fn restart(app: TestApplication) -> TestApplication {
+    crate::support::stop(&app.handle).await;
+    app.engine.begin(&app.id, &app.bundles, Grants::AsAsked)
 }
 
-async fn assert_name(app: &Running, name: &str) {
+async fn assert_name(app: &TestApplication, name: &str) {
     let mut names = app.names("v1", "ConfigMap").await;
     names.retain(|name| name != "kube-root-ca.crt");
     assert_eq!(names, [name]);
@@ -32,17 +30,17 @@ async fn assert_name(app: &Running, name: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_dot_fails_before_the_first_write_with_a_line_that_helps() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let web = deployment("web").set("/spec/template/spec/containers/0/name", json!("{{ .Release.Name }}"));
     let template = format!("{:#}\n---\n{:#}", service("{{ .Release.Name }}-web").0, web.0);
-    let app = world.install("r", named("").with("templates/web.yaml", &template), nothing()).await;
+    let app = engine.install("r", named("").with("templates/web.yaml", &template), nothing()).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "InvalidReleaseName");
     for part in ["templates/web.yaml", "metadata.name", "containers[].name"] {
         assert!(failure.message.contains(part), "{failure:?}");
     }
     assert!(app.names("v1", "Secret").await.is_empty());
-    app.put_on_shelf(named(failure.hint.unwrap().split('`').nth(1).unwrap()).with("templates/web.yaml", &template));
+    app.set_package(named(failure.hint.unwrap().split('`').nth(1).unwrap()).with("templates/web.yaml", &template));
     let app = restart(app).await;
     app.ready().await;
     assert!(app.object("v1", "Service", "r-web").await.is_some());
@@ -50,8 +48,8 @@ async fn an_invalid_dot_fails_before_the_first_write_with_a_line_that_helps() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_name_survives_a_record_rewritten_by_helm_a_changed_package_and_a_rollback() {
-    let world = World::new().await;
-    let app = world.install("r", named("releaseName: instance"), nothing()).await;
+    let engine = TestEngine::new().await;
+    let app = engine.install("r", named("releaseName: instance"), nothing()).await;
     app.ready().await;
     let mut secret = app.object("v1", "Secret", "sh.helm.release.v1.r.v1").await.unwrap();
     let mut release = unpack(&secret);
@@ -59,41 +57,41 @@ async fn the_name_survives_a_record_rewritten_by_helm_a_changed_package_and_a_ro
     secret["data"]["release"] = pack(&release).into();
     let kind = kube::api::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "v1", "Secret"));
     let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(
-        world.cluster.client().clone(),
-        world.namespace(),
+        engine.cluster.client().clone(),
+        engine.namespace(),
         &kind,
     );
     api.replace("sh.helm.release.v1.r.v1", &kube::api::PostParams::default(), &serde_json::from_value(secret).unwrap())
         .await
         .unwrap();
 
-    app.put_on_shelf(named(""));
+    app.set_package(named(""));
     let app = restart(app).await;
     app.ready().await;
     assert_name(&app, "r").await;
 
-    world.cluster.annotate_application(&app.id, ROLLBACK_TO, Some("1")).await.unwrap();
+    engine.cluster.annotate_application(&app.id, ROLLBACK_TO, Some("1")).await.unwrap();
     let app = restart(app).await;
     app.ready().await;
-    let mut history = world.cluster.release_history(&app.id).await.unwrap();
+    let mut history = engine.cluster.release_history(&app.id).await.unwrap();
     history.retain(|record| record.rollback_of == Some(1));
     assert_eq!(Record::identity_of(&history).unwrap().name, "r", "one record is enough");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn name_and_passwords_survive_a_restart_during_a_suspension() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let requirement = "requirements: {kubernetes: {constraint: '>= 1.30'}}\n";
-    world.kubernetes("1.34.0");
-    let app = world.install("r", named(requirement), nothing()).await;
+    engine.kubernetes("1.34.0");
+    let app = engine.install("r", named(requirement), nothing()).await;
     app.ready().await;
-    let name = format!("{}.r", world.namespace());
+    let name = format!("{}.r", engine.namespace());
     let before = app.object("v1", "ConfigMap", &name).await.unwrap();
-    world.kubernetes("1.20.0");
+    engine.kubernetes("1.20.0");
     app.wait("suspended", |app| app.is_idle() && app.status().summary.state == "Suspended").await;
-    app.put_on_shelf(named(&format!("{requirement}releaseName: instance")));
+    app.set_package(named(&format!("{requirement}releaseName: instance")));
     let app = restart(app).await;
-    world.kubernetes("1.34.0");
+    engine.kubernetes("1.34.0");
     app.ready().await;
     assert_name(&app, &name).await;
     assert_eq!(app.object("v1", "ConfigMap", &name).await.unwrap()["data"]["password"], before["data"]["password"]);
@@ -102,14 +100,14 @@ async fn name_and_passwords_survive_a_restart_during_a_suspension() {
 
 #[tokio::test]
 async fn a_take_over_that_stored_no_identity_keeps_its_dot_and_its_keys() {
-    let site = Site::new().await.with(|options| options.take_over = true);
-    site.helm_record(1, "deployed", &[]).await;
-    site.upgrade(&chart().put("a.yaml", [config_map("x")])).await.unwrap();
+    let release = TestRelease::new().await.with(|options| options.take_over = true);
+    release.helm_record(1, "deployed", &[]).await;
+    release.upgrade(&chart().put("a.yaml", [config_map("x")])).await.unwrap();
     let assert_legacy = async || {
-        let identity = Record::identity_of(&site.cluster.release_history(&site.id).await.unwrap()).unwrap();
-        assert_eq!((identity.name, identity.ecdsa_certificates), (format!("{}.r", site.id.namespace()), true));
+        let identity = Record::identity_of(&release.cluster.release_history(&release.id).await.unwrap()).unwrap();
+        assert_eq!((identity.name, identity.ecdsa_certificates), (format!("{}.r", release.id.namespace()), true));
     };
     assert_legacy().await;
-    site.cluster.mark_uninstalling(&mut site.last().await, "suspension", jiff::Timestamp::now()).await.unwrap();
+    release.cluster.mark_uninstalling(&mut release.last().await, "suspension", jiff::Timestamp::now()).await.unwrap();
     assert_legacy().await;
 }

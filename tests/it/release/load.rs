@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::chart::{Chart, account, chart, config_map_with, deployment, secret, service};
+use crate::support::chart::{Chart, account, chart, config_map_with, deployment, secret, service};
 
 /// Objects of [`package`].
 pub(crate) const OBJECTS: usize = 200;
@@ -45,24 +45,24 @@ pub(crate) fn by_verb(requests: &BTreeMap<String, usize>) -> BTreeMap<String, us
 #[cfg(test)]
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hundred_objects_cost_what_they_must() {
-    let site = super::site::Site::new().await;
-    site.install(&package()).await.unwrap();
-    let requests = by_verb(&site.tap.requests());
+    let release = crate::support::TestRelease::new().await;
+    release.install(&package()).await.unwrap();
+    let requests = by_verb(&release.recorder.requests());
     assert_eq!(requests["apply"], OBJECTS, "{requests:?}");
-    assert_eq!(site.tap.writes(), OBJECTS + 2, "{requests:?}");
-    site.tap.clear();
-    assert!(!site.needs_upgrade(&package()).await);
-    let requests = site.tap.requests();
-    assert_eq!(site.tap.writes(), 0, "{requests:?}");
+    assert_eq!(release.recorder.writes(), OBJECTS + 2, "{requests:?}");
+    release.recorder.clear();
+    assert!(!release.needs_upgrade(&package()).await);
+    let requests = release.recorder.requests();
+    assert_eq!(release.recorder.writes(), 0, "{requests:?}");
     let lists = requests.iter().filter(|(what, _)| what.starts_with("list "));
     let too_many: Vec<_> = lists.filter(|(what, count)| **count > 1 + usize::from(*what == "list secrets")).collect();
     assert!(too_many.is_empty(), "{requests:?}");
     assert!(requests.keys().all(|what| what.starts_with("list ") || what.starts_with("get ")), "{requests:?}");
-    site.tap.clear();
-    site.upgrade(&package()).await.unwrap();
-    let requests = site.tap.requests();
+    release.recorder.clear();
+    release.upgrade(&package()).await.unwrap();
+    let requests = release.recorder.requests();
     // The new revision is created and ended, and the one before is superseded.
-    assert_eq!(site.tap.writes(), 3, "{requests:?}");
+    assert_eq!(release.recorder.writes(), 3, "{requests:?}");
     for plural in ["configmaps", "deployments", "services", "serviceaccounts"] {
         assert_eq!(requests[&format!("list {plural}")], 1, "{requests:?}");
         assert_eq!(requests.get(&format!("get {plural}")), None, "{requests:?}");

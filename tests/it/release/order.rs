@@ -1,10 +1,12 @@
-//! O1-O16: order, resource policies, ownership, definitions, history.
+//! Order, resource policies, ownership, definitions, history.
 
 use serde_json::json;
 
-use super::chart::{Object, account, chart, config_map, config_map_with, definition, deployment, job, object, secret};
-use super::helm::recorded;
-use super::site::{Site, seq};
+use crate::support::chart::{
+    Object, account, chart, config_map, config_map_with, definition, deployment, job, object, secret,
+};
+use crate::support::helm::recorded;
+use crate::support::{TestRelease, seq};
 
 /// One object of each kind of the recorded scenario, in the order of Helm's uninstallation.
 fn one_of_each_kind() -> Vec<Object> {
@@ -40,7 +42,7 @@ fn one_of_each_kind() -> Vec<Object> {
             json!({"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "other"}}),
         ),
         named("apps/v1", "Deployment").set("/spec", run.clone()),
-        named("v1", "Pod").set("/spec", super::chart::pod("x").0["spec"].clone()),
+        named("v1", "Pod").set("/spec", crate::support::chart::pod("x").0["spec"].clone()),
         named("apps/v1", "DaemonSet").set("/spec", run),
         named("rbac.authorization.k8s.io/v1", "RoleBinding")
             .set("/roleRef", role("Role"))
@@ -67,77 +69,77 @@ fn kinds(lines: &[String]) -> Vec<String> {
     lines.iter().map(|line| line.split_once('/').map_or(line.as_str(), |(what, _)| what).to_owned()).collect()
 }
 
-async fn site_with_foreign_kinds() -> Site {
-    let site = Site::new().await;
-    site.api.alone().await;
+async fn release_with_foreign_kinds() -> TestRelease {
+    let release = TestRelease::new().await;
+    release.api.alone().await;
     for kind in ["Widget", "Alpha"] {
-        site.define(kind).await;
+        release.define(kind).await;
     }
-    site
+    release
 }
 
 /// Ours (decision 5): custom resources of other packages come before APIServices and webhooks, since what serves these
 /// may need them; with Helm unknown kinds are last.
 #[tokio::test]
-async fn o01_kinds_are_installed_in_order() {
-    let site = site_with_foreign_kinds().await.with(|options| options.all_ready = true);
-    site.install(&chart().put("all.yaml", one_of_each_kind())).await.unwrap();
+async fn kinds_are_installed_in_order() {
+    let release = release_with_foreign_kinds().await.with(|options| options.all_ready = true);
+    release.install(&chart().put("all.yaml", one_of_each_kind())).await.unwrap();
     let mut expected = kinds(&recorded("install/uninstall kind order", "install"));
     for kind in ["A Alpha", "A Widget"] {
         expected.retain(|line| line != kind);
         let place = expected.iter().position(|line| line == "A APIService").unwrap();
         expected.insert(place, kind.to_owned());
     }
-    assert_eq!(kinds(&site.changes()), expected);
+    assert_eq!(kinds(&release.changes()), expected);
 }
 
 /// Ours (design 7): webhooks first, then custom resources while what serves them still runs; with Helm unknown kinds are
 /// last, after their definition and their operator.
 #[tokio::test]
-async fn o02_kinds_are_removed_in_the_opposite_order() {
-    let site = site_with_foreign_kinds().await.with(|options| options.all_ready = true);
-    site.install(&chart().put("all.yaml", one_of_each_kind())).await.unwrap();
-    site.changes();
-    site.uninstall().await.unwrap();
+async fn kinds_are_removed_in_the_opposite_order() {
+    let release = release_with_foreign_kinds().await.with(|options| options.all_ready = true);
+    release.install(&chart().put("all.yaml", one_of_each_kind())).await.unwrap();
+    release.changes();
+    release.uninstall().await.unwrap();
     let mut expected = kinds(&recorded("install/uninstall kind order", "uninstall"));
     expected.retain(|line| line != "D Alpha" && line != "D Widget");
     let place = expected.iter().position(|line| line == "D APIService").unwrap() + 1;
     expected.splice(place..place, ["D Alpha".to_owned(), "D Widget".to_owned()]);
-    assert_eq!(kinds(&site.changes()), expected);
+    assert_eq!(kinds(&release.changes()), expected);
 }
 
 /// Ours (decision 5): objects of one kind go together, also in an upgrade; the plan has them as the documents have.
 #[tokio::test]
-async fn o03_objects_of_one_kind_go_together() {
-    let site = Site::new().await;
+async fn objects_of_one_kind_go_together() {
+    let release = TestRelease::new().await;
     let chart = |value: &str| {
         let data = json!({"k": value});
         chart().put("a.yaml", [config_map_with("b", data.clone()), config_map_with("a", data)])
     };
-    let plan = site.plan(&chart("1")).await.unwrap();
+    let plan = release.plan(&chart("1")).await.unwrap();
     assert_eq!(plan.objects.iter().map(|it| it.target.name.as_str()).collect::<Vec<_>>(), ["b", "a"]);
-    site.install(&chart("1")).await.unwrap();
-    assert_eq!(site.changes(), seq("R1 pending-install; A ConfigMap/a; A ConfigMap/b; R1 deployed"));
-    site.upgrade(&chart("2")).await.unwrap();
-    assert_eq!(site.changes(), seq("R2 pending-upgrade; A ConfigMap/a; A ConfigMap/b; R1 superseded; R2 deployed"));
+    release.install(&chart("1")).await.unwrap();
+    assert_eq!(release.changes(), seq("R1 pending-install; A ConfigMap/a; A ConfigMap/b; R1 deployed"));
+    release.upgrade(&chart("2")).await.unwrap();
+    assert_eq!(release.changes(), seq("R2 pending-upgrade; A ConfigMap/a; A ConfigMap/b; R1 superseded; R2 deployed"));
 }
 
 #[tokio::test]
-async fn o04_kind_then_path_then_document() {
-    let site = Site::new().await;
+async fn kind_then_path_then_document() {
+    let release = TestRelease::new().await;
     let chart = chart()
         .put("b.yaml", [config_map("b2"), secret("b1")])
         .put("a.yaml", [config_map("a1"), config_map("a2")])
         .put("sub/c.yaml", [config_map("c1")]);
-    let plan = site.plan(&chart).await.unwrap();
+    let plan = release.plan(&chart).await.unwrap();
     let names: Vec<&str> = plan.objects.iter().map(|it| it.target.name.as_str()).collect();
     assert_eq!(names, ["b1", "a1", "a2", "b2", "c1"]);
-    site.install(&chart).await.unwrap();
-    assert_eq!(site.changes(), recorded("O4 path+doc order", "install"));
+    release.install(&chart).await.unwrap();
+    assert_eq!(release.changes(), recorded("O4 path+doc order", "install"));
 }
 
-/// The charts of O5 and O7.
-fn life() -> (super::chart::Chart, super::chart::Chart) {
+/// Two revisions of a chart, for an upgrade and a rollback.
+fn life() -> (crate::support::chart::Chart, crate::support::chart::Chart) {
     let first = chart().put(
         "a.yaml",
         [
@@ -163,201 +165,205 @@ fn life() -> (super::chart::Chart, super::chart::Chart) {
 }
 
 #[tokio::test]
-async fn o05_an_upgrade_applies_and_then_deletes_what_is_dropped() {
-    let site = Site::new().await;
+async fn an_upgrade_applies_and_then_deletes_what_is_dropped() {
+    let release = TestRelease::new().await;
     let (first, second) = life();
-    site.install(&first).await.unwrap();
-    assert_eq!(site.changes(), recorded("full lifecycle", "install"));
-    site.upgrade(&second).await.unwrap();
-    assert_eq!(site.changes(), recorded("full lifecycle", "upgrade"));
-    assert!(site.has(&config_map("kept")).await && !site.has(&config_map("gone")).await);
+    release.install(&first).await.unwrap();
+    assert_eq!(release.changes(), recorded("full lifecycle", "install"));
+    release.upgrade(&second).await.unwrap();
+    assert_eq!(release.changes(), recorded("full lifecycle", "upgrade"));
+    assert!(release.has(&config_map("kept")).await && !release.has(&config_map("gone")).await);
 }
 
-/// O6 is what nelm does in O5: dropped objects first. Here they go after the new ones are ready, as with Helm, and are
+/// nelm deletes dropped objects first. Here they go after the new ones are ready, as with Helm, and are
 /// waited for, as with nelm (decision 5).
 #[tokio::test]
-async fn o06_dropped_objects_are_gone_when_the_upgrade_ends() {
-    let site = Site::new().await;
-    site.install(&chart().put("a.yaml", [config_map("gone").note("x", "1"), config_map("same")])).await.unwrap();
-    site.hold(&config_map("gone"), "example.com/hold").await;
+async fn dropped_objects_are_gone_when_the_upgrade_ends() {
+    let release = TestRelease::new().await;
+    release.install(&chart().put("a.yaml", [config_map("gone").note("x", "1"), config_map("same")])).await.unwrap();
+    release.hold(&config_map("gone"), "example.com/hold").await;
     let chart = chart().put("a.yaml", [config_map("same")]);
-    let (result, ()) = tokio::join!(site.upgrade(&chart), async {
-        site.until("it is being deleted", &config_map("gone"), |it| it["metadata"].get("deletionTimestamp").is_some())
+    let (result, ()) = tokio::join!(release.upgrade(&chart), async {
+        release
+            .wait_for_object("it is being deleted", &config_map("gone"), |it| {
+                it["metadata"].get("deletionTimestamp").is_some()
+            })
             .await;
-        assert_eq!(site.history().await, [(1, "deployed"), (2, "pending-upgrade")], "the upgrade waits for it");
-        site.release(&config_map("gone")).await;
+        assert_eq!(release.history().await, [(1, "deployed"), (2, "pending-upgrade")], "the upgrade waits for it");
+        release.remove_finalizers(&config_map("gone")).await;
     });
     result.unwrap();
-    assert!(!site.has(&config_map("gone")).await);
+    assert!(!release.has(&config_map("gone")).await);
 }
 
 #[tokio::test]
-async fn o07_a_rollback_brings_back_what_was() {
-    let site = Site::new().await;
+async fn a_rollback_brings_back_what_was() {
+    let release = TestRelease::new().await;
     let (first, second) = life();
-    site.install(&first).await.unwrap();
-    site.upgrade(&second).await.unwrap();
-    site.changes();
-    site.rollback(1).await.unwrap();
+    release.install(&first).await.unwrap();
+    release.upgrade(&second).await.unwrap();
+    release.changes();
+    release.rollback(1).await.unwrap();
     let mut expected = recorded("full lifecycle", "rollback to 1");
     // Ours: 'kept' is as it was, so that there is nothing to write.
     expected.retain(|line| line != "A ConfigMap/kept");
-    let mut log = site.changes();
+    let mut log = release.changes();
     log.retain(|line| line != "A ConfigMap/kept");
     assert_eq!(log, expected);
-    assert_eq!(site.get(&config_map("same")).await.unwrap()["data"]["v"], "1");
-    assert_eq!(site.get(&deployment("d")).await.unwrap()["spec"]["replicas"], 1);
-    let left = site.uninstall().await.unwrap();
+    assert_eq!(release.get(&config_map("same")).await.unwrap()["data"]["v"], "1");
+    assert_eq!(release.get(&deployment("d")).await.unwrap()["spec"]["replicas"], 1);
+    let left = release.uninstall().await.unwrap();
     assert!(left.iter().any(|line| line.contains("kept") && line.contains("resource policy")), "{left:?}");
-    assert!(site.has(&config_map("kept")).await);
+    assert!(release.has(&config_map("kept")).await);
 }
 
 /// Ours: an unknown policy is an error before anything is written; with Helm the object is an orphan that nobody reports.
 #[tokio::test]
-async fn o08_a_removal_keeps_what_says_keep() {
-    let site = Site::new().await;
+async fn a_removal_keeps_what_says_keep() {
+    let release = TestRelease::new().await;
     let keep = config_map("keep1").resource_policy("  Keep ");
     let odd = chart().put("a.yaml", [keep.clone(), config_map("weird").resource_policy("whatever")]);
-    let failed = site.install(&odd).await.unwrap_err();
+    let failed = release.install(&odd).await.unwrap_err();
     assert!(failed.message.contains("weird") && failed.message.contains("whatever"), "{failed:?}");
-    assert_eq!(site.tap.writes(), 0);
-    site.install(&chart().put("a.yaml", [keep, config_map("norm")])).await.unwrap();
-    site.changes();
-    let left = site.uninstall().await.unwrap();
-    assert_eq!(site.changes(), seq("R1 uninstalling; D ConfigMap/norm; D R1"));
+    assert_eq!(release.recorder.writes(), 0);
+    release.install(&chart().put("a.yaml", [keep, config_map("norm")])).await.unwrap();
+    release.changes();
+    let left = release.uninstall().await.unwrap();
+    assert_eq!(release.changes(), seq("R1 uninstalling; D ConfigMap/norm; D R1"));
     assert_eq!(left.len(), 1, "{left:?}");
     assert!(left[0].contains("keep1"), "{left:?}");
-    assert!(site.has(&config_map("keep1")).await);
+    assert!(release.has(&config_map("keep1")).await);
 }
 
 /// Ours: one rule everywhere; with Helm an upgrade takes `keep` to the letter and deletes the object.
 #[tokio::test]
-async fn o09_an_upgrade_keeps_what_says_keep() {
-    let site = Site::new().await;
-    site.install(&chart().put("a.yaml", [config_map("keep1").resource_policy(" Keep "), config_map("norm")]))
+async fn an_upgrade_keeps_what_says_keep() {
+    let release = TestRelease::new().await;
+    release
+        .install(&chart().put("a.yaml", [config_map("keep1").resource_policy(" Keep "), config_map("norm")]))
         .await
         .unwrap();
-    site.changes();
-    site.upgrade(&chart().put("a.yaml", [config_map_with("norm", json!({"k": "2"}))])).await.unwrap();
-    assert_eq!(site.changes(), seq("R2 pending-upgrade; A ConfigMap/norm; R1 superseded; R2 deployed"));
-    assert!(site.has(&config_map("keep1")).await);
+    release.changes();
+    release.upgrade(&chart().put("a.yaml", [config_map_with("norm", json!({"k": "2"}))])).await.unwrap();
+    assert_eq!(release.changes(), seq("R2 pending-upgrade; A ConfigMap/norm; R1 superseded; R2 deployed"));
+    assert!(release.has(&config_map("keep1")).await);
 }
 
 /// Ours: also a policy that somebody put on the object by hand is honoured.
 #[tokio::test]
-async fn o10_a_policy_on_the_live_object_counts() {
-    let site = Site::new().await;
-    site.install(&chart().put("a.yaml", [config_map("x"), config_map("y")])).await.unwrap();
-    site.annotate(&config_map("x"), "helm.sh/resource-policy", "keep").await;
-    let left = site.uninstall().await.unwrap();
-    assert!(left.iter().any(|line| line.contains(&format!("ConfigMap {}/x", site.id.namespace()))), "{left:?}");
-    assert!(site.has(&config_map("x")).await && !site.has(&config_map("y")).await);
+async fn a_policy_on_the_live_object_counts() {
+    let release = TestRelease::new().await;
+    release.install(&chart().put("a.yaml", [config_map("x"), config_map("y")])).await.unwrap();
+    release.annotate(&config_map("x"), "helm.sh/resource-policy", "keep").await;
+    let left = release.uninstall().await.unwrap();
+    assert!(left.iter().any(|line| line.contains(&format!("ConfigMap {}/x", release.id.namespace()))), "{left:?}");
+    assert!(release.has(&config_map("x")).await && !release.has(&config_map("y")).await);
 }
 
 /// Ours: the mark of ownership is the label of the instance, and all objects in the way are told at once.
 #[tokio::test]
-async fn o11_objects_of_others_stop_an_installation_before_any_write() {
-    let site = Site::new().await;
-    site.put(&config_map("x")).await;
-    site.put(&secret("s").label("packages.deckhouse.io/instance", "other")).await;
+async fn objects_of_others_stop_an_installation_before_any_write() {
+    let release = TestRelease::new().await;
+    release.put(&config_map("x")).await;
+    release.put(&secret("s").label("packages.deckhouse.io/instance", "other")).await;
     let failed =
-        site.install(&chart().put("a.yaml", [config_map("x"), secret("s"), config_map("y")])).await.unwrap_err();
+        release.install(&chart().put("a.yaml", [config_map("x"), secret("s"), config_map("y")])).await.unwrap_err();
     assert_eq!(failed.reason, "ObjectNotOwned");
-    let namespace = site.id.namespace();
+    let namespace = release.id.namespace();
     let (map, secret) = (format!("ConfigMap {namespace}/x"), format!("Secret {namespace}/s"));
     for part in [map.as_str(), &secret, "packages.deckhouse.io/instance", "other"] {
         assert!(failed.message.contains(part), "{failed:?}");
     }
     assert!(failed.hint.contains("label"), "{failed:?}");
-    assert_eq!(site.tap.writes(), 0, "{:?}", site.log());
-    assert_eq!(site.history().await, []);
+    assert_eq!(release.recorder.writes(), 0, "{:?}", release.log());
+    assert_eq!(release.history().await, []);
 }
 
 #[tokio::test]
-async fn o12_marked_objects_are_adopted() {
-    let site = Site::new().await;
-    site.put(&config_map("x").label("packages.deckhouse.io/instance", "r")).await;
-    site.install(&chart().put("a.yaml", [config_map_with("x", json!({"k": "v"})), config_map("y")])).await.unwrap();
-    assert_eq!(site.changes(), recorded("install over owned existing", "install"));
-    assert_eq!(site.get(&config_map("x")).await.unwrap()["data"]["k"], "v");
+async fn marked_objects_are_adopted() {
+    let release = TestRelease::new().await;
+    release.put(&config_map("x").label("packages.deckhouse.io/instance", "r")).await;
+    release.install(&chart().put("a.yaml", [config_map_with("x", json!({"k": "v"})), config_map("y")])).await.unwrap();
+    assert_eq!(release.changes(), recorded("install over owned existing", "install"));
+    assert_eq!(release.get(&config_map("x")).await.unwrap()["data"]["k"], "v");
 }
 
 /// Ours (and newer Helm): what carries the mark of another is left, with a note; 4.2.3 deletes it.
 #[tokio::test]
-async fn o13_an_object_that_changed_hands_is_left() {
-    let site = Site::new().await;
-    site.install(&chart().put("a.yaml", [config_map("x"), config_map("y")])).await.unwrap();
-    site.relabel(&config_map("x"), "packages.deckhouse.io/instance", "other").await;
-    let left = site.uninstall().await.unwrap();
+async fn an_object_that_changed_hands_is_left() {
+    let release = TestRelease::new().await;
+    release.install(&chart().put("a.yaml", [config_map("x"), config_map("y")])).await.unwrap();
+    release.relabel(&config_map("x"), "packages.deckhouse.io/instance", "other").await;
+    let left = release.uninstall().await.unwrap();
     assert!(
         left.iter()
-            .any(|line| line.contains(&format!("ConfigMap {}/x", site.id.namespace())) && line.contains("other")),
+            .any(|line| line.contains(&format!("ConfigMap {}/x", release.id.namespace())) && line.contains("other")),
         "{left:?}"
     );
-    assert!(site.has(&config_map("x")).await && !site.has(&config_map("y")).await);
+    assert!(release.has(&config_map("x")).await && !release.has(&config_map("y")).await);
 }
 
 /// Ours: the definition is part of the operation, so it comes after the record and is upgraded when that is safe; with
 /// Helm it comes before and is never upgraded. It is never deleted.
 #[tokio::test]
-async fn o14_definitions_come_first_and_stay() {
-    let site = Site::new().await;
-    site.api.alone().await;
+async fn definitions_come_first_and_stay() {
+    let release = TestRelease::new().await;
+    release.api.alone().await;
     let widget = |value: i32| object("example.com/v1", "Widget", "w").set("/spec", json!({"size": value}));
     let chart = |crd: &Object, value: i32| chart().define(crd).put("w.yaml", [widget(value)]);
     let crd = definition("Widget", "Namespaced");
     let name = "CustomResourceDefinition/widgets.example.com";
-    site.install(&chart(&crd, 1)).await.unwrap();
-    assert_eq!(site.changes(), seq(&format!("R1 pending-install; A {name}; A Widget/w; R1 deployed")));
-    site.upgrade(&chart(&crd, 2)).await.unwrap();
-    let unchanged: Vec<String> = site.changes().into_iter().filter(|line| !line.contains(name)).collect();
+    release.install(&chart(&crd, 1)).await.unwrap();
+    assert_eq!(release.changes(), seq(&format!("R1 pending-install; A {name}; A Widget/w; R1 deployed")));
+    release.upgrade(&chart(&crd, 2)).await.unwrap();
+    let unchanged: Vec<String> = release.changes().into_iter().filter(|line| !line.contains(name)).collect();
     assert_eq!(unchanged, seq("R2 pending-upgrade; A Widget/w; R1 superseded; R2 deployed"));
     let mut more = crd.clone();
     let mut second = more.0["spec"]["versions"][0].clone();
     second["name"] = json!("v2");
     second["storage"] = json!(false);
     more.0["spec"]["versions"].as_array_mut().unwrap().push(second);
-    site.upgrade(&chart(&more, 3)).await.unwrap();
-    let live = site.get(&crd).await.unwrap();
+    release.upgrade(&chart(&more, 3)).await.unwrap();
+    let live = release.get(&crd).await.unwrap();
     assert_eq!(live["spec"]["versions"].as_array().unwrap().len(), 2, "a safe upgrade is made");
-    site.changes();
-    site.uninstall().await.unwrap();
-    assert!(site.changes().contains(&"D Widget/w".to_owned()));
-    assert!(site.has(&crd).await, "the definition is left");
+    release.changes();
+    release.uninstall().await.unwrap();
+    assert!(release.changes().contains(&"D Widget/w".to_owned()));
+    assert!(release.has(&crd).await, "the definition is left");
 }
 
 /// Ours: the last copy is applied, with a note that names both places; Helm applies both.
 #[tokio::test]
-async fn o15_the_last_copy_of_an_object_wins() {
-    let site = Site::new().await;
+async fn the_last_copy_of_an_object_wins() {
+    let release = TestRelease::new().await;
     let copy = |key: &str| [config_map_with("x", json!({key: "1"}))];
     let twice = chart().put("a.yaml", copy("first")).put("b.yaml", copy("second"));
-    let notes = site.plan(&twice).await.unwrap().notes.concat();
+    let notes = release.plan(&twice).await.unwrap().notes.concat();
     assert!(notes.contains("a.yaml") && notes.contains("b.yaml"), "{notes}");
-    site.install(&twice).await.unwrap();
-    assert_eq!(site.get(&config_map("x")).await.unwrap()["data"], json!({"second": "1"}));
+    release.install(&twice).await.unwrap();
+    assert_eq!(release.get(&config_map("x")).await.unwrap()["data"], json!({"second": "1"}));
 }
 
 #[tokio::test]
-async fn o16_history_is_bounded_and_keeps_what_is_deployed() {
-    let site = Site::new().await.with(|options| options.kept_revisions = 2);
+async fn history_is_bounded_and_keeps_what_is_deployed() {
+    let release = TestRelease::new().await.with(|options| options.kept_revisions = 2);
     let chart = |value: &str| {
         let data = json!({"k": value});
         chart().put("a.yaml", [config_map_with("x", data.clone()), config_map_with("y", data)])
     };
     for (operation, value) in ["install", "upgrade0", "upgrade1", "upgrade2"].into_iter().zip(["1", "2", "3", "4"]) {
         if operation == "install" {
-            site.install(&chart(value)).await.unwrap();
+            release.install(&chart(value)).await.unwrap();
         } else {
-            site.upgrade(&chart(value)).await.unwrap();
+            release.upgrade(&chart(value)).await.unwrap();
         }
-        assert_eq!(site.changes(), recorded("max_history=2", operation));
+        assert_eq!(release.changes(), recorded("max_history=2", operation));
     }
-    assert_eq!(site.history().await, [(3, "superseded"), (4, "deployed")]);
+    assert_eq!(release.history().await, [(3, "superseded"), (4, "deployed")]);
     // Failures do not push out the deployed one.
-    let bad = super::chart::chart().put("a.yaml", [config_map("x"), job("j").hook("pre-upgrade").run("fail")]);
+    let bad = crate::support::chart::chart().put("a.yaml", [config_map("x"), job("j").hook("pre-upgrade").run("fail")]);
     for _ in 0..3 {
-        site.upgrade(&bad).await.unwrap_err();
+        release.upgrade(&bad).await.unwrap_err();
     }
-    assert_eq!(site.history().await, [(4, "deployed"), (7, "failed")]);
+    assert_eq!(release.history().await, [(4, "deployed"), (7, "failed")]);
 }

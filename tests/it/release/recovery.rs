@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::chart::{Chart, Object, account, chart, config_map, config_map_with, deployment, job, secret, service};
-use super::site::{Failed, Site};
+use crate::support::chart::{
+    Chart, Object, account, chart, config_map, config_map_with, deployment, job, secret, service,
+};
+use crate::support::{Failed, TestRelease};
 
 /// What a process is killed in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,35 +71,35 @@ fn strangers() -> [Object; 2] {
 }
 
 /// A cluster on which the operation can begin.
-async fn prepared(operation: Operation) -> Site {
-    let site = Site::new().await;
+async fn prepared(operation: Operation) -> TestRelease {
+    let release = TestRelease::new().await;
     for stranger in strangers() {
-        site.put(&stranger).await;
+        release.put(&stranger).await;
     }
     if operation != Operation::Install {
-        site.install(&first()).await.unwrap();
+        release.install(&first()).await.unwrap();
     }
     if operation == Operation::Rollback {
-        site.upgrade(&second()).await.unwrap();
+        release.upgrade(&second()).await.unwrap();
     }
-    site
+    release
 }
 
-async fn perform(site: &Site, operation: Operation) -> Result<(), Failed> {
+async fn perform(release: &TestRelease, operation: Operation) -> Result<(), Failed> {
     match operation {
-        Operation::Install => site.apply(&first()).await,
-        Operation::Upgrade => site.apply(&second()).await,
-        Operation::Rollback => site.rollback(1).await,
-        Operation::Uninstall => site.uninstall().await.map(drop),
+        Operation::Install => release.apply(&first()).await,
+        Operation::Upgrade => release.apply(&second()).await,
+        Operation::Rollback => release.rollback(1).await,
+        Operation::Uninstall => release.uninstall().await.map(drop),
     }
 }
 
 /// What is in the namespace, as far as it is of a release or of strangers: what it says, and its uid.
-async fn objects(site: &Site) -> BTreeMap<String, (Value, String)> {
+async fn objects(release: &TestRelease) -> BTreeMap<String, (Value, String)> {
     let mut found = BTreeMap::new();
     let kinds = [account("any"), secret("any"), config_map("any"), service("any"), deployment("any"), job("any")];
     for kind in kinds {
-        for mut object in site.list(&kind).await {
+        for mut object in release.list(&kind).await {
             let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
             if matches!(name.as_str(), "default" | "kubernetes" | "kube-root-ca.crt") || name.starts_with("sh.helm.") {
                 continue;
@@ -125,21 +127,21 @@ async fn objects(site: &Site) -> BTreeMap<String, (Value, String)> {
 }
 
 async fn kill_at_every_request(operation: Operation) {
-    let site = prepared(operation).await;
-    perform(&site, operation).await.unwrap();
-    let expected = objects(&site).await;
+    let release = prepared(operation).await;
+    perform(&release, operation).await.unwrap();
+    let expected = objects(&release).await;
     let mut places = 0;
     // A real control plane takes seconds for each place, and so do faults: some of them are enough there.
-    let step = if site.api.is_real() || site.api.has_faults() { 6 } else { 1 };
+    let step = if release.api.is_real() || release.api.has_faults() { 6 } else { 1 };
     'places: for write in (0..).step_by(step) {
         for performed in [false, true] {
-            let site = prepared(operation).await;
-            let before = objects(&site).await;
-            let doomed = site.another("doomed");
-            doomed.tap.kill_at(write, performed);
+            let release = prepared(operation).await;
+            let before = objects(&release).await;
+            let doomed = release.another("doomed");
+            doomed.recorder.kill_at(write, performed);
             let died = tokio::select! {
                 biased;
-                () = doomed.tap.death() => true,
+                () = doomed.recorder.death() => true,
                 result = perform(&doomed, operation) => { result.unwrap(); false }
             };
             if !died {
@@ -147,14 +149,14 @@ async fn kill_at_every_request(operation: Operation) {
             }
             places += 1;
             let place = format!("{operation:?} killed at write {write}, performed: {performed}");
-            site.api.program_died();
-            site.owner_dies().await;
-            let next = site.another("next");
+            release.api.program_died();
+            release.owner_dies().await;
+            let next = release.another("next");
             // What was over already is not begun again, as in the host.
-            if operation != Operation::Uninstall || !site.history().await.is_empty() {
+            if operation != Operation::Uninstall || !release.history().await.is_empty() {
                 perform(&next, operation).await.unwrap_or_else(|failed| panic!("{place}: {failed:?}"));
             }
-            let after = objects(&site).await;
+            let after = objects(&release).await;
             compare(&place, &expected, &after);
             for (name, (_, uid)) in &before {
                 let stays = !name.starts_with("Job/") && expected.contains_key(name);
@@ -162,7 +164,7 @@ async fn kill_at_every_request(operation: Operation) {
                     assert_eq!(now, uid, "{place}: {name} was deleted and made anew");
                 }
             }
-            let history = site.history().await;
+            let history = release.history().await;
             let deployed = history.iter().filter(|(_, status)| *status == "deployed").count();
             let pending = history.iter().filter(|(_, status)| status.contains("ing")).count();
             let wanted = usize::from(operation != Operation::Uninstall);
@@ -208,7 +210,7 @@ async fn a_removal_killed_at_every_request_is_completed_by_the_next_process() {
 /// stops.
 #[tokio::test]
 async fn a_process_that_was_taken_for_dead_stops() {
-    let site = Site::new().await;
+    let release = TestRelease::new().await;
     let slow = chart().put(
         "a.yaml",
         [
@@ -217,25 +219,24 @@ async fn a_process_that_was_taken_for_dead_stops() {
             job("two").hook("pre-install").weight("2"),
         ],
     );
-    let (asleep, next) = (site.another("asleep"), site.another("next"));
+    let (asleep, next) = (release.another("asleep"), release.another("next"));
     let (result, ()) = tokio::join!(asleep.install(&slow), async {
-        site.until("the hook runs", &job("one"), |job| job["status"]["active"] == 1).await;
-        site.owner_dies().await;
+        release.wait_for_object("the hook runs", &job("one"), |job| job["status"]["active"] == 1).await;
+        release.owner_dies().await;
         next.install(&chart().put("a.yaml", [config_map("x")])).await.unwrap();
-        site.annotate(&job("one"), "devcluster.barbless.dev/run", "succeed").await;
+        release.annotate(&job("one"), "devcluster.barbless.dev/run", "succeed").await;
     });
     assert_eq!(result.unwrap_err().reason, "ReleaseTakenOver");
-    assert_eq!(site.history().await, [(1, "failed"), (2, "deployed")]);
-    assert!(!site.has(&job("two")).await && !site.has(&config_map("late")).await, "it applied nothing more");
+    assert_eq!(release.history().await, [(1, "failed"), (2, "deployed")]);
+    assert!(!release.has(&job("two")).await && !release.has(&config_map("late")).await, "it applied nothing more");
 }
 
-/// O34.
 #[tokio::test(flavor = "multi_thread")]
-async fn o34_of_two_upgrades_at_once_one_proceeds() {
+async fn of_two_upgrades_at_once_one_proceeds() {
     for round in 0..10 {
-        let site = Site::new().await;
-        site.install(&first()).await.unwrap();
-        let (one, two) = (site.another("one"), site.another("two"));
+        let release = TestRelease::new().await;
+        release.install(&first()).await.unwrap();
+        let (one, two) = (release.another("one"), release.another("two"));
         let (second, other) = (second(), second().put("b.yaml", [config_map("other")]));
         let (a, b) = tokio::join!(one.upgrade(&second), two.upgrade(&other));
         let (won, lost) = match (&a, &b) {
@@ -244,27 +245,27 @@ async fn o34_of_two_upgrades_at_once_one_proceeds() {
             _ => panic!("round {round}: {a:?} {b:?}"),
         };
         assert_eq!(lost.reason, "ReleaseInProgress", "{lost:?}");
-        assert_eq!(site.history().await, [(1, "superseded"), (2, "deployed")]);
-        assert_eq!(site.has(&config_map("other")).await, won == "two");
+        assert_eq!(release.history().await, [(1, "superseded"), (2, "deployed")]);
+        assert_eq!(release.has(&config_map("other")).await, won == "two");
     }
 }
 
 /// An object that somebody deleted is found missing, and the next apply brings it back and touches nothing else.
 #[tokio::test]
 async fn a_deleted_object_is_found_missing_and_brought_back() {
-    let site = Site::new().await;
-    site.install(&first()).await.unwrap();
-    assert_eq!(site.missing().await, []);
-    site.remove(&config_map("same")).await;
-    site.remove(&service("d")).await;
-    let missing = site.missing().await;
+    let release = TestRelease::new().await;
+    release.install(&first()).await.unwrap();
+    assert_eq!(release.missing().await, []);
+    release.remove(&config_map("same")).await;
+    release.remove(&service("d")).await;
+    let missing = release.missing().await;
     assert_eq!(missing.iter().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["same", "d"]);
-    let before = objects(&site).await;
-    site.upgrade(&first()).await.unwrap();
-    assert_eq!(site.missing().await, []);
-    let after = objects(&site).await;
+    let before = objects(&release).await;
+    release.upgrade(&first()).await.unwrap();
+    assert_eq!(release.missing().await, []);
+    let after = objects(&release).await;
     for (name, (object, uid)) in before.iter().filter(|(name, _)| !name.starts_with("Job/")) {
         assert_eq!(after.get(name), Some(&(object.clone(), uid.clone())), "{name}");
     }
-    assert!(site.has(&config_map("same")).await && site.has(&service("d")).await);
+    assert!(release.has(&config_map("same")).await && release.has(&service("d")).await);
 }

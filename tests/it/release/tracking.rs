@@ -3,8 +3,8 @@
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use super::chart::{Object, deployment};
-use crate::world::{Running, World, nothing, package};
+use crate::support::chart::{Object, deployment};
+use crate::support::{Polling, TestApplication, TestEngine, nothing, package};
 
 /// A package with a ConfigMap and these objects.
 fn with(objects: &[Object]) -> PackageSource {
@@ -13,22 +13,18 @@ fn with(objects: &[Object]) -> PackageSource {
 }
 
 /// `status.tracking` as it is written in the cluster; nothing if the application is gone or has none.
-async fn tracking(app: &Running) -> Option<Value> {
+async fn tracking(app: &TestApplication) -> Option<Value> {
     let object = app.object("deckhouse.io/v1alpha1", "Application", app.id.name()).await?;
     object.pointer("/status/tracking").cloned()
 }
 
 /// Waits until the report in the cluster is as wanted.
-async fn until(app: &Running, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-    let mut last = None;
-    for _ in 0..3_000 {
-        last = tracking(app).await;
-        if let Some(tracking) = last.clone().filter(&holds) {
-            return tracking;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
-    panic!("not in time: {what}; last was {last:#?}");
+async fn wait_for_tracking(app: &TestApplication, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    let check = async || match tracking(app).await {
+        Some(report) if holds(&report) => Ok(report),
+        last => Err(format!("{last:#?}")),
+    };
+    Polling::every_millis(20).eventually(what, check).await
 }
 
 /// Type and status of what is done about an object.
@@ -40,10 +36,10 @@ fn about<'a>(tracking: &'a Value, kind: &str, name: &str) -> Vec<(&'a str, &'a s
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_apply_is_reported_while_it_is_under_way_and_after_it() {
-    let world = World::new().await;
+    let engine = TestEngine::new().await;
     let slow = deployment("slow").note("devcluster.barbless.dev/run", "hang");
-    let app = world.install("plain", with(&[slow]), nothing()).await;
-    let under_way = until(&app, "the Deployment is waited for", |it| {
+    let app = engine.install("plain", with(&[slow]), nothing()).await;
+    let under_way = wait_for_tracking(&app, "the Deployment is waited for", |it| {
         about(it, "Deployment", "slow") == [("Create", "Completed"), ("TrackReadiness", "Progressing")]
     })
     .await;
@@ -55,28 +51,28 @@ async fn an_apply_is_reported_while_it_is_under_way_and_after_it() {
     assert_eq!(wait["dependsOn"], json!([apply["id"]]));
     assert_eq!(
         (&wait["group"], &wait["version"], &wait["namespace"]),
-        (&json!("apps"), &json!("v1"), &json!(world.namespace()))
+        (&json!("apps"), &json!("v1"), &json!(engine.namespace()))
     );
 
     let kind = kube::api::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("apps", "v1", "Deployment"));
-    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(world.api.client(), world.namespace(), &kind);
+    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(engine.api.client(), engine.namespace(), &kind);
     let go_on =
         json!({"spec": {"template": {"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}}}});
     api.patch("slow", &kube::api::PatchParams::default(), &kube::api::Patch::Merge(go_on)).await.unwrap();
     app.ready().await;
-    let after = until(&app, "the last report stays", |it| it["remaining"] == 0).await;
+    let after = wait_for_tracking(&app, "the last report stays", |it| it["remaining"] == 0).await;
     assert_eq!(about(&after, "Deployment", "slow"), [("Create", "Completed"), ("TrackReadiness", "Completed")]);
     assert_eq!(after["completed"].as_u64(), Some(4), "two objects are applied and waited for: {after:#}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_report_of_a_failed_apply_names_what_failed() {
-    let world = World::new().await;
-    let broken = super::chart::job("broken").run("fail");
-    let app = world.install("plain", with(&[broken]), nothing()).await;
+    let engine = TestEngine::new().await;
+    let broken = crate::support::chart::job("broken").run("fail");
+    let app = engine.install("plain", with(&[broken]), nothing()).await;
     let failure = app.failure().await;
     assert_eq!(failure.reason, "ObjectFailed", "{failure:?}");
-    let last = until(&app, "the failure is reported", |it| {
+    let last = wait_for_tracking(&app, "the failure is reported", |it| {
         about(it, "Job", "broken") == [("Create", "Completed"), ("TrackReadiness", "Failed")]
     })
     .await;
@@ -85,17 +81,17 @@ async fn the_report_of_a_failed_apply_names_what_failed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removal_is_reported_while_it_is_under_way() {
-    let world = World::new().await;
-    let app = world.install("plain", with(&[]), nothing()).await;
+    let engine = TestEngine::new().await;
+    let app = engine.install("plain", with(&[]), nothing()).await;
     app.ready().await;
-    let client = world.api.client();
+    let client = engine.api.client();
     let kind = kube::api::ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "v1", "ConfigMap"));
-    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(client, world.namespace(), &kind);
+    let api = kube::Api::<kube::core::DynamicObject>::namespaced_with(client, engine.namespace(), &kind);
     let finalizers = |list: Value| kube::api::Patch::Merge(json!({"metadata": {"finalizers": list}}));
     let parameters = kube::api::PatchParams::default();
     api.patch("plain-config", &parameters, &finalizers(json!(["example.com/held"]))).await.unwrap();
-    world.cluster.delete_application(&app.id).await.unwrap();
-    let under_way = until(&app, "the ConfigMap is on its way", |it| {
+    engine.cluster.delete_application(&app.id).await.unwrap();
+    let under_way = wait_for_tracking(&app, "the ConfigMap is on its way", |it| {
         about(it, "ConfigMap", "plain-config") == [("Delete", "Completed"), ("TrackAbsence", "Progressing")]
     })
     .await;

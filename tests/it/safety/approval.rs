@@ -7,10 +7,10 @@ use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::{Value, json};
 
-use crate::cli::text;
-use crate::modules::{Site, converged, module};
-use crate::operator::{NEEDS_DB, Stage, condition, eventually, plain, witnessed};
-use crate::release::chart::definition;
+use crate::support::chart::definition;
+use crate::support::{
+    NEEDS_DB, OperatorEnv, TestPlatform, condition, converged, eventually, module, plain, text, witnessed,
+};
 
 const WAITING: &str = "True/ApprovalRequired";
 /// No retry comes by itself within a test.
@@ -29,113 +29,116 @@ fn with_data(source: PackageSource, template: &str) -> PackageSource {
     source.with("templates/data.yaml", &format!("{{{{ if ne .Values.word \"none\" }}}}\n{template}\n{{{{ end }}}}"))
 }
 
-async fn cli(stage: &Stage, arguments: &[&str]) -> (bool, String) {
-    let _server = stage.serve(stage.api.router()).await;
-    let output = stage.program().args(arguments).output().await.unwrap();
+async fn cli(env: &OperatorEnv, arguments: &[&str]) -> (bool, String) {
+    let _server = env.serve(env.api.router()).await;
+    let output = env.program().args(arguments).output().await.unwrap();
     (output.status.success(), format!("{}{}", text(&output.stdout), text(&output.stderr)))
 }
 
-async fn approve(stage: &Stage, name: &str) {
-    let (succeeded, said) = cli(stage, &["approve", name]).await;
+async fn approve(env: &OperatorEnv, name: &str) {
+    let (succeeded, said) = cli(env, &["approve", name]).await;
     assert!(succeeded && said.contains("would delete"), "{said}");
 }
 
-async fn set(stage: &Stage, word: &str) {
-    stage.change("web", json!({"settings": {"word": word}})).await;
+async fn set(env: &OperatorEnv, word: &str) {
+    env.change("web", json!({"settings": {"word": word}})).await;
 }
 
-async fn applied(stage: &Stage) {
+async fn applied(env: &OperatorEnv) {
     let done =
         |it: &Value| condition(it, "ConfigurationApplied").starts_with("True") && condition(it, "Stalled") != WAITING;
-    stage.until("web", "applied", |it| done(it) && it["metadata"]["annotations"][APPROVE_DELETION].is_null()).await;
+    env.wait_for_application("web", "applied", |it| {
+        done(it) && it["metadata"]["annotations"][APPROVE_DELETION].is_null()
+    })
+    .await;
 }
 
 /// Waits for a request that names this PVC.
-async fn waits(stage: &Stage, claim: &str) -> String {
-    let message = stage.stalled("web", APPROVAL_REQUIRED).await;
-    assert!(message.contains(&format!("PersistentVolumeClaim {}/{claim}", stage.api.namespace())), "{message}");
-    assert_nothing_deleted(stage);
+async fn waits(env: &OperatorEnv, claim: &str) -> String {
+    let message = env.stalled("web", APPROVAL_REQUIRED).await;
+    assert!(message.contains(&format!("PersistentVolumeClaim {}/{claim}", env.api.namespace())), "{message}");
+    assert_nothing_deleted(env);
     message
 }
 
-fn assert_nothing_deleted(stage: &Stage) {
-    assert_eq!(stage.api.writes().iter().find(|it| it.verb == "delete" && it.group != "deckhouse.io"), None);
+fn assert_nothing_deleted(env: &OperatorEnv) {
+    assert_eq!(env.api.writes().iter().find(|it| it.verb == "delete" && it.group != "deckhouse.io"), None);
 }
 
-async fn has_claims(stage: &Stage, count: usize) {
+async fn has_claims(env: &OperatorEnv, count: usize) {
     eventually("the PVCs", async || {
-        let claims = stage.list("PersistentVolumeClaim", "").await;
+        let claims = env.list("PersistentVolumeClaim", "").await;
         if claims.len() == count { Ok(()) } else { Err(format!("{claims:?}")) }
     })
     .await;
 }
 
-async fn installed(source: &PackageSource, flags: &[&str]) -> (Stage, crate::operator::Operating) {
-    let stage = Stage::new().await;
-    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
-    stage.publish(source);
-    let operator = stage.operator(if stage.api.has_faults() { &[] } else { flags }).await;
-    stage.install("web", "web", json!({})).await;
-    applied(&stage).await;
-    (stage, operator)
+async fn installed(source: &PackageSource, flags: &[&str]) -> (OperatorEnv, crate::support::TestOperator) {
+    let env = OperatorEnv::new().await;
+    env.platform(&json!({"modules": {"db": "1.0.0"}}));
+    env.publish(source);
+    let operator = env.operator(if env.api.has_faults() { &[] } else { flags }).await;
+    env.install("web", "web", json!({})).await;
+    applied(&env).await;
+    (env, operator)
 }
 
 #[tokio::test]
 async fn a_suspension_waits_before_its_hooks_until_it_is_undone_or_approved() {
-    let (stage, operator) = installed(&with_data(witnessed("web", "1.0.0", NEEDS_DB), &pvc("data", "")), SLOW).await;
-    stage.platform(&json!({"modules": {}}));
-    let message = waits(&stage, "data").await;
-    stage.until("web", "still installed", |it| condition(it, "Installed") == "True/Installed").await;
+    let (env, operator) = installed(&with_data(witnessed("web", "1.0.0", NEEDS_DB), &pvc("data", "")), SLOW).await;
+    env.platform(&json!({"modules": {}}));
+    let message = waits(&env, "data").await;
+    env.wait_for_application("web", "still installed", |it| condition(it, "Installed") == "True/Installed").await;
     eventually("the Event", async || {
-        stage.list("Event", "").await.into_iter().find(|it| it["message"] == message).ok_or_else(String::new)
+        env.list("Event", "").await.into_iter().find(|it| it["message"] == message).ok_or_else(String::new)
     })
     .await;
-    let (_, why) = cli(&stage, &["why", "web"]).await;
+    let (_, why) = cli(&env, &["why", "web"]).await;
     assert!(why.contains(&format!("web --id {}", requested_id(&message).unwrap())), "{why}");
-    assert!(cli(&stage, &["approve", "web", "--id=0"]).await.1.contains("RequestChanged"));
+    assert!(cli(&env, &["approve", "web", "--id=0"]).await.1.contains("RequestChanged"));
 
-    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
-    applied(&stage).await;
-    assert!(cli(&stage, &["approve", "web"]).await.1.contains("NothingToApprove"));
+    env.platform(&json!({"modules": {"db": "1.0.0"}}));
+    applied(&env).await;
+    assert!(cli(&env, &["approve", "web"]).await.1.contains("NothingToApprove"));
 
     operator.stop().await;
-    stage.platform(&json!({"modules": {}}));
-    let _operator = stage.operator(&[]).await;
-    waits(&stage, "data").await;
-    assert!(stage.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
-    approve(&stage, "web").await;
-    stage.suspended("web").await;
-    has_claims(&stage, 0).await;
-    assert!(!stage.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
+    env.platform(&json!({"modules": {}}));
+    let _operator = env.operator(&[]).await;
+    waits(&env, "data").await;
+    assert!(env.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
+    approve(&env, "web").await;
+    env.suspended("web").await;
+    has_claims(&env, 0).await;
+    assert!(!env.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
 }
 
 #[tokio::test]
 async fn upgrades_and_rollbacks_wait_and_an_approval_is_used_once() {
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &pvc("data", "")), SLOW).await;
-    set(&stage, "none").await;
-    let first = waits(&stage, "data").await;
-    assert_eq!(stage.config_map("web-config").await["data"]["word"], "hello");
-    let package = stage.path("packages/web/1.0.0").display().to_string();
-    let (_, plan) = cli(&stage, &["plan", &package, "-n", stage.api.namespace()]).await;
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &pvc("data", "")), SLOW).await;
+    set(&env, "none").await;
+    let first = waits(&env, "data").await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "hello");
+    let package = env.path("packages/web/1.0.0").display().to_string();
+    let (_, plan) = cli(&env, &["plan", &package, "-n", env.api.namespace()]).await;
     assert!(plan.contains("the upgrade would delete PersistentVolumeClaim"), "{plan}");
-    set(&stage, "hello").await;
-    applied(&stage).await;
+    set(&env, "hello").await;
+    applied(&env).await;
 
     let stale = json!({"metadata": {"annotations": {APPROVE_DELETION: requested_id(&first)}}, "spec": {"settings": {"word": "none"}}});
-    stage.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &stale).await.unwrap();
-    assert_ne!(waits(&stage, "data").await, first);
-    approve(&stage, "web").await;
-    has_claims(&stage, 0).await;
-    applied(&stage).await;
+    env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &stale).await.unwrap();
+    assert_ne!(waits(&env, "data").await, first);
+    approve(&env, "web").await;
+    has_claims(&env, 0).await;
+    applied(&env).await;
 
-    set(&stage, "again").await;
-    applied(&stage).await;
-    stage.api.clear_journal();
-    stage.cluster.annotate_application(&stage.id("web"), ROLLBACK_TO, Some("0")).await.unwrap();
-    assert!(waits(&stage, "data").await.contains("the rollback"));
+    set(&env, "again").await;
+    applied(&env).await;
+    env.api.clear_journal();
+    env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("0")).await.unwrap();
+    assert!(waits(&env, "data").await.contains("the rollback"));
     // Deleting the Application needs no approval.
-    stage.delete("web").await;
-    has_claims(&stage, 0).await;
+    env.delete("web").await;
+    has_claims(&env, 0).await;
 }
 
 #[tokio::test]
@@ -149,42 +152,42 @@ async fn the_pvcs_that_a_stateful_set_deletes_count() {
   template: {{metadata: {{labels: {{app: db}}}}, spec: {{containers: [{{name: db, image: db}}]}}}}
   volumeClaimTemplates: [{{metadata: {{name: data}}, spec: {SPEC}}}]"
     );
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &template), &[]).await;
-    has_claims(&stage, 2).await;
-    set(&stage, "one").await;
-    assert!(!waits(&stage, "data-db-1").await.contains("data-db-0"));
-    set(&stage, "none").await;
-    waits(&stage, "data-db-0").await;
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &template), &[]).await;
+    has_claims(&env, 2).await;
+    set(&env, "one").await;
+    assert!(!waits(&env, "data-db-1").await.contains("data-db-0"));
+    set(&env, "none").await;
+    waits(&env, "data-db-0").await;
 }
 
-async fn create_claim(stage: &Stage, namespace: &str, owners: Value) {
+async fn create_claim(env: &OperatorEnv, namespace: &str, owners: Value) {
     let mut claim: Value = serde_saphyr::from_str(&pvc("data", "")).unwrap();
     claim["metadata"]["ownerReferences"] = owners;
-    stage.request("POST", &format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"), &claim).await.unwrap();
+    env.request("POST", &format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"), &claim).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_pvc_counts_whatever_kind_owns_it() {
     let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}";
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", ""), template), &[]).await;
-    let uid = stage.config_map("owner").await["metadata"]["uid"].take();
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", ""), template), &[]).await;
+    let uid = env.config_map("owner").await["metadata"]["uid"].take();
     let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]);
-    create_claim(&stage, stage.api.namespace(), owners).await;
-    set(&stage, "none").await;
-    waits(&stage, "data").await;
+    create_claim(&env, env.api.namespace(), owners).await;
+    set(&env, "none").await;
+    waits(&env, "data").await;
 }
 
 #[tokio::test]
 async fn the_pvcs_in_a_namespace_are_named_with_it() {
     let template = "{apiVersion: v1, kind: Namespace, metadata: {name: '{{ .Release.Namespace }}-extra'}}";
     let permissions = "permissions: [{apiGroups: [''], kinds: [Namespace], verbs: [apply], cluster: true}]";
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", permissions), template), &[]).await;
-    let extra = format!("{}-extra", stage.api.namespace());
-    create_claim(&stage, &extra, json!([])).await;
-    set(&stage, "none").await;
-    let message = stage.stalled("web", APPROVAL_REQUIRED).await;
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", permissions), template), &[]).await;
+    let extra = format!("{}-extra", env.api.namespace());
+    create_claim(&env, &extra, json!([])).await;
+    set(&env, "none").await;
+    let message = env.stalled("web", APPROVAL_REQUIRED).await;
     assert!(message.ends_with(&format!("delete Namespace {extra}, PersistentVolumeClaim {extra}/data")), "{message}");
-    assert_nothing_deleted(&stage);
+    assert_nothing_deleted(&env);
 }
 
 /// The CRD of the kind `Widget`, with these fields in `spec`.
@@ -205,42 +208,42 @@ fn with_crd(name: &str, crd: &Value) -> PackageSource {
 
 #[tokio::test]
 async fn dropping_fields_from_the_crd_of_another_application_waits_for_approval() {
-    let stage = Stage::new().await;
-    stage.api.alone().await;
-    let group = format!("{}.example.com", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    env.api.alone().await;
+    let group = format!("{}.example.com", env.api.namespace());
     let narrow = json!({"size": {"type": "integer"}});
     let wide = json!({"size": {"type": "integer"}, "color": {"type": "string"}});
-    stage.publish(&with_crd("creator", &widget_crd(&group, &wide)));
-    stage.publish(&with_crd("web", &widget_crd(&group, &narrow)));
+    env.publish(&with_crd("creator", &widget_crd(&group, &wide)));
+    env.publish(&with_crd("web", &widget_crd(&group, &narrow)));
     let target = ObjectRef::of(&widget_crd(&group, &wide)).unwrap();
     let fields = async || {
-        let crd = stage.cluster.get(&target).await.unwrap().unwrap();
+        let crd = env.cluster.get(&target).await.unwrap().unwrap();
         crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"].clone()
     };
-    let _operator = stage.operator(&[]).await;
-    stage.install("creator", "creator", json!({})).await;
-    stage.ready("creator").await;
+    let _operator = env.operator(&[]).await;
+    env.install("creator", "creator", json!({})).await;
+    env.ready("creator").await;
     let api = format!("apis/{group}/v1");
     let widget = json!({
         "apiVersion": format!("{group}/v1"), "kind": "Widget", "metadata": {"name": "w"},
         "spec": {"size": 1, "color": "red"},
     });
-    eventually("the Widget", async || stage.send("POST", &api, "widgets", &widget).await.map_err(|it| it.to_string()))
+    eventually("the Widget", async || env.send("POST", &api, "widgets", &widget).await.map_err(|it| it.to_string()))
         .await;
 
-    stage.install("web", "web", json!({})).await;
-    let message = stage.stalled("web", APPROVAL_REQUIRED).await;
+    env.install("web", "web", json!({})).await;
+    let message = env.stalled("web", APPROVAL_REQUIRED).await;
     assert!(message.contains("would drop v1: .spec.color from the schema"), "{message}");
     assert!(message.contains(&format!("widgets.{group}")), "{message}");
     assert_eq!(fields().await, wide);
-    assert_eq!(stage.config_map("web-config").await, Value::Null);
+    assert_eq!(env.config_map("web-config").await, Value::Null);
     // A write prunes the fields that the schema lacks.
-    let written = stage.send("PATCH", &api, "widgets/w", &json!({"spec": {"size": 2}})).await.unwrap();
+    let written = env.send("PATCH", &api, "widgets/w", &json!({"spec": {"size": 2}})).await.unwrap();
     assert_eq!(written["spec"], json!({"size": 2, "color": "red"}));
 
     let id = requested_id(&message).unwrap();
-    stage.cluster.annotate_application(&stage.id("web"), APPROVE_DELETION, Some(id)).await.unwrap();
-    stage.ready("web").await;
+    env.cluster.annotate_application(&env.id("web"), APPROVE_DELETION, Some(id)).await.unwrap();
+    env.ready("web").await;
     assert_eq!(fields().await, narrow);
 }
 
@@ -249,120 +252,119 @@ async fn recreating_counts_and_kept_pvcs_do_not() {
     let mode = "{{ if eq .Values.word \"many\" }}ReadWriteMany{{ else }}ReadWriteOnce{{ end }}";
     let immutable = pvc("data", "werf.io/delete-policy: before-creation-if-immutable").replace("ReadWriteOnce", mode);
     let source = with_data(plain("web", "1.0.0", ""), &pvc("kept", "helm.sh/resource-policy: keep"));
-    let (stage, _operator) = installed(&source.with("templates/immutable.yaml", &immutable), &[]).await;
-    set(&stage, "none").await;
-    applied(&stage).await;
-    set(&stage, "many").await;
-    waits(&stage, "data").await;
+    let (env, _operator) = installed(&source.with("templates/immutable.yaml", &immutable), &[]).await;
+    set(&env, "none").await;
+    applied(&env).await;
+    set(&env, "many").await;
+    waits(&env, "data").await;
 }
 
 #[tokio::test]
 async fn a_pvc_that_is_a_helm_hook_counts_unless_deletion_is_unattended() {
     let hook = pvc("data", "helm.sh/hook: 'pre-install,pre-upgrade'");
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &hook), &[]).await;
-    set(&stage, "other").await;
-    waits(&stage, "data").await;
-    std::fs::write(stage.path("config.yaml"), "{kind: OperatorConfiguration, unattendedDeletion: true}").unwrap();
-    stage.shows("web", "word", json!("other")).await;
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", ""), &hook), &[]).await;
+    set(&env, "other").await;
+    waits(&env, "data").await;
+    std::fs::write(env.path("config.yaml"), "{kind: OperatorConfiguration, unattendedDeletion: true}").unwrap();
+    env.shows("web", "word", json!("other")).await;
 }
 
 #[tokio::test]
 async fn a_resumed_application_keeps_a_pre_install_pvc_that_is_annotated() {
     let hook = pvc("data", "helm.sh/hook: pre-install");
-    let (stage, _operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &hook), &[]).await;
-    let uid = async || stage.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].take();
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &hook), &[]).await;
+    let uid = async || env.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].take();
     let before = uid().await;
-    stage.platform(&json!({"modules": {}}));
-    stage.suspended("web").await;
-    stage.api.clear_journal();
-    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
-    waits(&stage, "data").await;
+    env.platform(&json!({"modules": {}}));
+    env.suspended("web").await;
+    env.api.clear_journal();
+    env.platform(&json!({"modules": {"db": "1.0.0"}}));
+    waits(&env, "data").await;
     let keep = json!({"metadata": {"annotations": {"helm.sh/resource-policy": "keep"}}});
-    stage.send("PATCH", "api/v1", "persistentvolumeclaims/data", &keep).await.unwrap();
-    stage.shows("web", "word", json!("hello")).await;
-    applied(&stage).await;
+    env.send("PATCH", "api/v1", "persistentvolumeclaims/data", &keep).await.unwrap();
+    env.shows("web", "word", json!("hello")).await;
+    applied(&env).await;
     assert_eq!(uid().await, before);
 }
 
 #[tokio::test]
 async fn a_half_mounted_package_deletes_nothing() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: key}}";
-    let (stage, operator) = installed(&with_data(plain("web", "1.0.0", ""), secret), &[]).await;
+    let (env, operator) = installed(&with_data(plain("web", "1.0.0", ""), secret), &[]).await;
     operator.stop().await;
     for (file, object) in [("data", "Secret"), ("config", "ConfigMap")] {
-        std::fs::remove_file(stage.path(&format!("packages/web/1.0.0/templates/{file}.yaml"))).unwrap();
-        let operator = stage.operator(&[]).await;
-        stage
-            .until("web", "waiting", |it| {
-                condition(it, "Stalled") == WAITING && it["status"]["summary"].to_string().contains(object)
-            })
-            .await;
+        std::fs::remove_file(env.path(&format!("packages/web/1.0.0/templates/{file}.yaml"))).unwrap();
+        let operator = env.operator(&[]).await;
+        env.wait_for_application("web", "waiting", |it| {
+            condition(it, "Stalled") == WAITING && it["status"]["summary"].to_string().contains(object)
+        })
+        .await;
         operator.stop().await;
     }
-    assert_nothing_deleted(&stage);
+    assert_nothing_deleted(&env);
 }
 
 #[tokio::test]
 async fn only_a_module_that_is_disabled_by_name_goes_without_approval() {
-    let site = Site::new().await;
-    site.put("modules/base", &module("base", ""));
+    let platform = TestPlatform::new().await;
+    platform.put("modules/base", &module("base", ""));
     for (name, more) in [("db", "requirements: {modules: {base: '>= 1'}}"), ("named", ""), ("old", "")] {
-        site.put(&format!("modules/{name}"), &with_data(module(name, more), &pvc(name, "")));
+        platform.put(&format!("modules/{name}"), &with_data(module(name, more), &pvc(name, "")));
     }
-    let operator = site.operator(&[]).await;
+    let operator = platform.operator(&[]).await;
     converged(&operator).await;
-    site.configure("base", json!({"enabled": false})).await;
-    assert!(site.has("db", "Stalled", WAITING).await.contains("PersistentVolumeClaim"));
-    site.configure("base", json!({"enabled": true})).await;
-    site.has("db", "Installed", "True/Installed").await;
+    platform.configure("base", json!({"enabled": false})).await;
+    assert!(platform.has("db", "Stalled", WAITING).await.contains("PersistentVolumeClaim"));
+    platform.configure("base", json!({"enabled": true})).await;
+    platform.has("db", "Installed", "True/Installed").await;
     converged(&operator).await;
     operator.stop().await;
 
-    std::fs::remove_dir_all(site.stage.path("platform/modules/old")).unwrap();
-    site.configure("base", json!({"enabled": false})).await;
-    let operator = site.operator(&[]).await;
-    site.has("db", "Stalled", WAITING).await;
-    site.has("old", "Stalled", WAITING).await;
-    assert_nothing_deleted(&site.stage);
-    site.configure("named", json!({"enabled": false})).await;
-    site.disabled("named").await;
-    approve(&site.stage, "module/db").await;
-    site.disabled("base").await;
-    approve(&site.stage, "module/old").await;
-    site.until(crd::gvk("Module"), "", "old", Value::is_null).await;
+    std::fs::remove_dir_all(platform.env.path("platform/modules/old")).unwrap();
+    platform.configure("base", json!({"enabled": false})).await;
+    let operator = platform.operator(&[]).await;
+    platform.has("db", "Stalled", WAITING).await;
+    platform.has("old", "Stalled", WAITING).await;
+    assert_nothing_deleted(&platform.env);
+    platform.configure("named", json!({"enabled": false})).await;
+    platform.disabled("named").await;
+    approve(&platform.env, "module/db").await;
+    platform.disabled("base").await;
+    approve(&platform.env, "module/old").await;
+    platform.wait_for_object(crd::gvk("Module"), "", "old", Value::is_null).await;
     converged(&operator).await;
 }
 
 #[tokio::test]
 async fn defaults_do_not_purge_the_orphans_that_invalid_settings_spare() {
     let schema = "{type: object, properties: {word: {type: string}, orphanResources: {type: array, items: {type: object, additionalProperties: true}}}}";
-    let (stage, operator) = installed(&witnessed("web", "1.0.0", "").with("openapi/settings.yaml", schema), &[]).await;
+    let (env, operator) = installed(&witnessed("web", "1.0.0", "").with("openapi/settings.yaml", schema), &[]).await;
     operator.stop().await;
-    stage.change("web", json!({"settings": {"word": 1, "orphanResources": []}})).await;
-    let _operator = stage.operator(&[]).await;
-    stage.delete("web").await;
-    assert!(!stage.list("ConfigMap", "witness").await.is_empty());
+    env.change("web", json!({"settings": {"word": 1, "orphanResources": []}})).await;
+    let _operator = env.operator(&[]).await;
+    env.delete("web").await;
+    assert!(!env.list("ConfigMap", "witness").await.is_empty());
 }
 
 #[tokio::test]
 async fn a_failed_or_empty_read_does_not_pass_for_no_data() {
     use axum::response::IntoResponse as _;
-    let (stage, operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &pvc("data", "")), &[]).await;
+    let (env, operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &pvc("data", "")), &[]).await;
     operator.stop().await;
     let broken = async |request: axum::extract::Request, next: axum::middleware::Next| match request.uri().path() {
         path if path.ends_with("/persistentvolumeclaims/data") => axum::http::StatusCode::FORBIDDEN.into_response(),
         path if path.ends_with("/limitranges") => "{}".into_response(),
         _ => next.run(request).await,
     };
-    let router = stage.api.seen_by_the_program(stage.api.router().layer(axum::middleware::from_fn(broken)));
+    let router = env.api.seen_by_the_program(env.api.router().layer(axum::middleware::from_fn(broken)));
     let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(router.clone(), "default"));
     let listed = cluster.list(&barbless_domain::identity::Gvk::parse("v1", "LimitRange").unwrap(), None, "").await;
     assert!(listed.unwrap_err().chain().contains("not a list"));
 
-    stage.platform(&json!({"modules": {}}));
-    let _operator = stage.operator_on(router, &[]).await;
-    stage.stalled("web", "DeletionCheckFailed").await;
-    stage.platform(&json!({"modules": {"db": "1.0.0"}}));
-    applied(&stage).await;
-    assert_nothing_deleted(&stage);
+    env.platform(&json!({"modules": {}}));
+    let _operator = env.operator_on(router, &[]).await;
+    env.stalled("web", "DeletionCheckFailed").await;
+    env.platform(&json!({"modules": {"db": "1.0.0"}}));
+    applied(&env).await;
+    assert_nothing_deleted(&env);
 }

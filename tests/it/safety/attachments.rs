@@ -8,9 +8,8 @@ use barbless_domain::request::{ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use serde_json::{Value, json};
 
 use super::policy::configure;
-use crate::operator::debug::Desk;
-use crate::operator::{Operating, Stage, condition, eventually};
-use crate::release::chart::deployment;
+use crate::support::chart::deployment;
+use crate::support::{OperatorEnv, TestCli, TestOperator, condition, eventually};
 
 const PASSWORD: &str =
     "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: '{{ randAlphaNum 24 }}'}}";
@@ -24,7 +23,7 @@ fn plain(name: &str, version: &str, more: &str) -> PackageSource {
     let data = json!({"word": "{{ .Values.word | default .Values.text }}", "version": version});
     let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "{{ .Application.Instance.Name }}-config"}, "data": data});
     let schema = "{type: object, properties: {text: {type: string, default: hello}, password: {type: string}}}";
-    crate::operator::plain(name, version, more)
+    crate::support::plain(name, version, more)
         .with("openapi/settings.yaml", schema)
         .with("templates/config.yaml", &config.to_string())
 }
@@ -51,42 +50,42 @@ fn permission(group: &str, kind: &str, verbs: &[&str]) -> Value {
     json!({"apiGroups": [group], "kinds": [kind], "verbs": verbs})
 }
 
-fn allow(stage: &Stage, permissions: &Value) {
+fn allow(env: &OperatorEnv, permissions: &Value) {
     let grant =
         json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions});
-    configure(stage, json!({"grants": [grant]}));
+    configure(env, json!({"grants": [grant]}));
 }
 
 /// Creates the Application `web` of the package `shop`, with these fields.
-async fn create(stage: &Stage, mut spec: Value) {
+async fn create(env: &OperatorEnv, mut spec: Value) {
     (spec["packageName"], spec["packageVersion"]) = ("shop".into(), "1.0.0".into());
     let object = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"}, "spec": spec});
-    stage.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &object).await.unwrap();
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &object).await.unwrap();
 }
 
-async fn data(stage: &Stage) -> Value {
-    stage.config_map("web-config").await["data"].take()
+async fn data(env: &OperatorEnv) -> Value {
+    env.config_map("web-config").await["data"].take()
 }
 
-async fn revision(stage: &Stage) -> u32 {
-    stage.cluster.latest_release(&stage.id("web")).await.unwrap().unwrap().revision
+async fn revision(env: &OperatorEnv) -> u32 {
+    env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap().revision
 }
 
-async fn annotate(stage: &Stage, key: &str, value: Option<&str>) {
-    stage.cluster.annotate_application(&stage.id("web"), key, value).await.unwrap();
+async fn annotate(env: &OperatorEnv, key: &str, value: Option<&str>) {
+    env.cluster.annotate_application(&env.id("web"), key, value).await.unwrap();
 }
 
 /// Waits until the status has this text.
-async fn says(stage: &Stage, text: &str) -> Value {
-    stage.until("web", text, |it| it["status"].to_string().contains(text)).await
+async fn says(env: &OperatorEnv, text: &str) -> Value {
+    env.wait_for_application("web", text, |it| it["status"].to_string().contains(text)).await
 }
 
 /// Returns when the new operator has reconciled the application.
-async fn restart(stage: &Stage, operator: Operating) -> Operating {
+async fn restart(env: &OperatorEnv, operator: TestOperator) -> TestOperator {
     operator.stop().await;
-    let operator = stage.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     eventually("a reconciliation", async || {
-        let app = operator.shared.fleet.get(&stage.id("web")).ok_or("no loop")?.state();
+        let app = operator.shared.fleet.get(&env.id("web")).ok_or("no loop")?.state();
         let is_done = app.desired().is_some() && app.is_idle() && app.status().summary.state == "Ready";
         is_done.then_some(()).ok_or_else(|| format!("{:?}", app.status().summary))
     })
@@ -96,57 +95,57 @@ async fn restart(stage: &Stage, operator: Operating) -> Operating {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn attachments_follow_an_update_and_survive_a_restart_drift_and_a_rollback() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     for version in ["1.0.0", "2.0.0"] {
-        stage.publish(&plain("shop", version, "").with("templates/web.yaml", &deployment("server").0.to_string()));
+        env.publish(&plain("shop", version, "").with("templates/web.yaml", &deployment("server").0.to_string()));
     }
-    let operator = stage.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     let image = deployment("server").0["spec"]["template"]["spec"]["containers"][0]["image"].take();
     let mirror =
         extension("image-mirror", json!({"mirrors": {"docker.io": "mirror.test", "example.com": "mirror.test"}}));
     let hooks = [inline("word", WORD), inline("stamp", STAMP)];
     create(
-        &stage,
+        &env,
         json!({"patches": [team("a")], "hooks": hooks, "extensions": [mirror], "driftDetection": {"mode": "Correct"}}),
     )
     .await;
-    says(&stage, "AttachmentsDenied").await;
-    assert_eq!(data(&stage).await, Value::Null);
+    says(&env, "AttachmentsDenied").await;
+    assert_eq!(data(&env).await, Value::Null);
 
-    allow(&stage, &json!([]));
-    stage.ready("web").await;
-    let first = data(&stage).await;
+    allow(&env, &json!([]));
+    env.ready("web").await;
+    let first = data(&env).await;
     assert!(first["team"] == "a" && first["word"] == "attached" && first["stamp"].is_string(), "{first}");
-    let server = stage.object("apps/v1", "Deployment", "server").await;
+    let server = env.object("apps/v1", "Deployment", "server").await;
     let mirrored = server["spec"]["template"]["spec"]["containers"][0]["image"].as_str().unwrap();
     assert!(mirrored.starts_with("mirror.test/") && mirrored != image, "{mirrored}");
-    let before = revision(&stage).await;
-    let _operator = restart(&stage, operator).await;
-    stage.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"team": "edited"}})).await.unwrap();
-    stage.shows("web", "team", json!("a")).await;
-    assert_eq!((data(&stage).await, revision(&stage).await), (first.clone(), before));
+    let before = revision(&env).await;
+    let _operator = restart(&env, operator).await;
+    env.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"team": "edited"}})).await.unwrap();
+    env.shows("web", "team", json!("a")).await;
+    assert_eq!((data(&env).await, revision(&env).await), (first.clone(), before));
 
-    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    stage.shows("web", "version", json!("2.0.0")).await;
-    assert_eq!([&data(&stage).await["team"], &data(&stage).await["word"]], ["a", "attached"]);
-    stage.change("web", json!({"patches": [team("b")]})).await;
-    stage.shows("web", "team", json!("b")).await;
-    stage.ready("web").await;
-    annotate(&stage, ROLLBACK_TO, Some(&before.to_string())).await;
-    stage.shows("web", "version", json!("1.0.0")).await;
-    assert_eq!(data(&stage).await, first);
-    stage.delete("web").await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", json!("2.0.0")).await;
+    assert_eq!([&data(&env).await["team"], &data(&env).await["word"]], ["a", "attached"]);
+    env.change("web", json!({"patches": [team("b")]})).await;
+    env.shows("web", "team", json!("b")).await;
+    env.ready("web").await;
+    annotate(&env, ROLLBACK_TO, Some(&before.to_string())).await;
+    env.shows("web", "version", json!("1.0.0")).await;
+    assert_eq!(data(&env).await, first);
+    env.delete("web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_or_missing_attachment_keeps_the_running_release() {
-    let stage = Stage::new().await;
-    allow(&stage, &json!([]));
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let _operator = stage.operator(&[]).await;
-    create(&stage, json!({"patches": [team("a")]})).await;
-    stage.ready("web").await;
-    let (first, before) = (data(&stage).await, revision(&stage).await);
+    let env = OperatorEnv::new().await;
+    allow(&env, &json!([]));
+    env.publish(&plain("shop", "1.0.0", ""));
+    let _operator = env.operator(&[]).await;
+    create(&env, json!({"patches": [team("a")]})).await;
+    env.ready("web").await;
+    let (first, before) = (data(&env).await, revision(&env).await);
     let role = r#"{ apiVersion: "rbac.authorization.k8s.io/v1", kind: "Role", metadata: { name: "a" } }"#;
     let after_render =
         |body: &str| json!([inline("a", &format!("hook('a', {{ afterRender: 1 }}, (ctx) => {{ {body} }});"))]);
@@ -162,171 +161,172 @@ async fn a_failing_or_missing_attachment_keeps_the_running_release() {
     for (field, entries, text) in cases {
         let mut spec = json!({"patches": [team("a")], "hooks": null, "extensions": null, "settings": {"text": "new"}});
         spec[field] = entries;
-        stage.change("web", spec).await;
-        says(&stage, text).await;
-        assert_eq!((data(&stage).await, revision(&stage).await), (first.clone(), before), "{text}");
+        env.change("web", spec).await;
+        says(&env, text).await;
+        assert_eq!((data(&env).await, revision(&env).await), (first.clone(), before), "{text}");
     }
-    stage.delete("web").await;
+    env.delete("web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_script_of_a_config_map_is_followed() {
-    let stage = Stage::new().await;
-    allow(&stage, &json!([]));
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let _operator = stage.operator(&[]).await;
-    create(&stage, json!({"hooks": [{"name": "a", "scriptFrom": {"name": "scripts", "key": "a.ts"}}]})).await;
-    says(&stage, "ScriptNotFound").await;
+    let env = OperatorEnv::new().await;
+    allow(&env, &json!([]));
+    env.publish(&plain("shop", "1.0.0", ""));
+    let _operator = env.operator(&[]).await;
+    create(&env, json!({"hooks": [{"name": "a", "scriptFrom": {"name": "scripts", "key": "a.ts"}}]})).await;
+    says(&env, "ScriptNotFound").await;
     let scripts = |word: &str| json!({"metadata": {"name": "scripts"}, "data": {"a.ts": script(&WORD.replace("attached", word))}});
-    stage.send("POST", "api/v1", "configmaps", &scripts("one")).await.unwrap();
-    stage.shows("web", "word", json!("one")).await;
-    stage.send("PATCH", "api/v1", "configmaps/scripts", &scripts("two")).await.unwrap();
-    stage.shows("web", "word", json!("two")).await;
-    stage.ready("web").await;
-    stage.send("DELETE", "api/v1", "configmaps/scripts", &json!({})).await.unwrap();
-    says(&stage, "ScriptNotFound").await;
-    assert_eq!(data(&stage).await["word"], "two");
-    stage.delete("web").await;
+    env.send("POST", "api/v1", "configmaps", &scripts("one")).await.unwrap();
+    env.shows("web", "word", json!("one")).await;
+    env.send("PATCH", "api/v1", "configmaps/scripts", &scripts("two")).await.unwrap();
+    env.shows("web", "word", json!("two")).await;
+    env.ready("web").await;
+    env.send("DELETE", "api/v1", "configmaps/scripts", &json!({})).await.unwrap();
+    says(&env, "ScriptNotFound").await;
+    assert_eq!(data(&env).await["word"], "two");
+    env.delete("web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_attachment_inherits_no_permission_and_sees_no_secret_without_one() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let read = permission("", "Secret", &["watch"]);
-    allow(&stage, &json!([read]));
+    allow(&env, &json!([read]));
     let manifest = format!("permissions: {}", json!([read, permission("", "ConfigMap", &["create"])]));
-    stage.publish(&plain("shop", "1.0.0", &manifest).with("templates/db.yaml", PASSWORD));
-    let _operator = stage.operator(&[]).await;
+    env.publish(&plain("shop", "1.0.0", &manifest).with("templates/db.yaml", PASSWORD));
+    let _operator = env.operator(&[]).await;
     let reveal = r#"hook("reveal", { afterRender: 1 }, (ctx) => {
       const secret = ctx.rendered().find((it) => it.kind === "Secret");
       const seen = [...secret.stringData.password].reverse().join("");
       ctx.patches.createOrUpdate({ ...secret, metadata: { name: "db", labels: { seen: "yes" } } });
       ctx.patches.mergePatch({ apiVersion: "v1", kind: "ConfigMap", name: "web-config" }, { data: { seen } });
     });"#;
-    create(&stage, json!({"hooks": [inline("a", reveal)]})).await;
-    stage.ready("web").await;
-    let secret = stage.object("v1", "Secret", "db").await;
+    create(&env, json!({"hooks": [inline("a", reveal)]})).await;
+    env.ready("web").await;
+    let secret = env.object("v1", "Secret", "db").await;
     let password =
         base64::Engine::decode(&base64::prelude::BASE64_STANDARD, secret["data"]["password"].as_str().unwrap());
     let reversed = String::from_iter(password.unwrap().into_iter().rev().map(char::from));
     assert_eq!((reversed.len(), &secret["metadata"]["labels"]["seen"]), (24, &json!("yes")));
-    assert_eq!(data(&stage).await["seen"], ")0:detcader(");
+    assert_eq!(data(&env).await["seen"], ")0:detcader(");
 
     let copy = reveal.replace(".reverse()", "");
     let write = r#"hook("write", { beforeHelm: 1 }, (ctx) => ctx.patches.create({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "own" } }));"#;
     for (body, text) in [(copy.as_str(), "HiddenValueWritten"), (write, "create")] {
-        stage.change("web", json!({"hooks": [inline("a", body)]})).await;
-        assert!(!says(&stage, text).await.to_string().contains(&String::from_iter(reversed.chars().rev())));
+        env.change("web", json!({"hooks": [inline("a", body)]})).await;
+        assert!(!says(&env, text).await.to_string().contains(&String::from_iter(reversed.chars().rev())));
     }
-    assert_eq!(stage.config_map("own").await, Value::Null);
-    stage.change("web", json!({"hooks": [{"name": "a", "script": script(reveal), "permissions": [read]}]})).await;
-    stage.shows("web", "seen", reversed.into()).await;
+    assert_eq!(env.config_map("own").await, Value::Null);
+    env.change("web", json!({"hooks": [{"name": "a", "script": script(reveal), "permissions": [read]}]})).await;
+    env.shows("web", "seen", reversed.into()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_approval_is_bound_to_the_text_that_it_showed() {
-    let desk = Desk::new().await;
-    let stage = &desk.stage;
-    configure(stage, json!({"grants": [{"packages": ["*"], "attachments": "Approved"}]}));
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let _operator = desk.operator().await;
+    let cli = TestCli::new().await;
+    let env = &cli.env;
+    configure(env, json!({"grants": [{"packages": ["*"], "attachments": "Approved"}]}));
+    env.publish(&plain("shop", "1.0.0", ""));
+    let _operator = cli.operator().await;
     let approve = async || {
-        let web =
-            stage.until("web", "awaiting approval", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
-        let (namespace, pending) = (stage.api.namespace(), &web["status"]["pendingApproval"]);
+        let web = env
+            .wait_for_application("web", "awaiting approval", |it| condition(it, "Stalled") == "True/AwaitingApproval")
+            .await;
+        let (namespace, pending) = (env.api.namespace(), &web["status"]["pendingApproval"]);
         let name = format!("{namespace}-{}", pending["id"].as_str().unwrap());
         let spec = json!({"packageRepositoryName": "local", "packageName": "shop", "namespaces": [namespace], "permissions": [], "attachments": pending["attachments"]});
         let object = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "ApplicationApproval", "metadata": {"name": name}, "spec": spec});
-        stage.request("POST", "/apis/deckhouse.io/v1alpha1/applicationapprovals", &object).await.unwrap();
+        env.request("POST", "/apis/deckhouse.io/v1alpha1/applicationapprovals", &object).await.unwrap();
         format!("/apis/deckhouse.io/v1alpha1/applicationapprovals/{name}")
     };
-    create(stage, json!({"hooks": [inline("a", WORD)], "patches": [team("a")]})).await;
-    says(stage, "these attachments are not approved: patches[0], a").await;
+    create(env, json!({"hooks": [inline("a", WORD)], "patches": [team("a")]})).await;
+    says(env, "these attachments are not approved: patches[0], a").await;
     // On a real control plane, the operator sees a user who may only inspect.
-    if !stage.api.is_real() {
-        desk.shows("approve web --dry-run", &[&format!("| {WORD}"), "path: /data/team", "create ConfigMap"]).await;
+    if !env.api.is_real() {
+        cli.shows("approve web --dry-run", &[&format!("| {WORD}"), "path: /data/team", "create ConfigMap"]).await;
     }
-    assert_eq!(data(stage).await, Value::Null);
+    assert_eq!(data(env).await, Value::Null);
     let first = approve().await;
-    stage.shows("web", "word", json!("attached")).await;
-    stage.ready("web").await;
-    desk.shows("history web --revision 1", &["# patches[0] changes data.team"]).await;
+    env.shows("web", "word", json!("attached")).await;
+    env.ready("web").await;
+    cli.shows("history web --revision 1", &["# patches[0] changes data.team"]).await;
 
-    stage.change("web", json!({"patches": [team("c")]})).await;
-    let replaced = says(stage, "not approved").await["status"]["pendingApproval"]["id"].take();
-    stage.change("web", json!({"patches": [team("b")]})).await;
+    env.change("web", json!({"patches": [team("c")]})).await;
+    let replaced = says(env, "not approved").await["status"]["pendingApproval"]["id"].take();
+    env.change("web", json!({"patches": [team("b")]})).await;
     let is_other = |id: &Value| id.is_string() && *id != replaced;
-    stage.until("web", "with the new request", |it| is_other(&it["status"]["pendingApproval"]["id"])).await;
-    assert_eq!(data(stage).await["team"], "a");
+    env.wait_for_application("web", "with the new request", |it| is_other(&it["status"]["pendingApproval"]["id"]))
+        .await;
+    assert_eq!(data(env).await["team"], "a");
     approve().await;
-    stage.shows("web", "team", json!("b")).await;
-    stage.ready("web").await;
-    stage.request("DELETE", &first, &json!({})).await.unwrap();
-    stage.change("web", json!({"patches": [team("a")]})).await;
-    says(stage, "not approved").await;
-    stage.change("web", json!({"patches": [team("b")]})).await;
-    stage.ready("web").await;
-    annotate(stage, ROLLBACK_TO, Some("1")).await;
-    stage.until("web", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "AwaitingApproval").await;
-    assert_eq!(data(stage).await["team"], "b");
+    env.shows("web", "team", json!("b")).await;
+    env.ready("web").await;
+    env.request("DELETE", &first, &json!({})).await.unwrap();
+    env.change("web", json!({"patches": [team("a")]})).await;
+    says(env, "not approved").await;
+    env.change("web", json!({"patches": [team("b")]})).await;
+    env.ready("web").await;
+    annotate(env, ROLLBACK_TO, Some("1")).await;
+    env.wait_for_application("web", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "AwaitingApproval").await;
+    assert_eq!(data(env).await["team"], "b");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_required_extension_runs_last_and_cannot_be_skipped_or_rolled_back() {
-    let stage = Stage::new().await;
-    allow(&stage, &json!([]));
-    stage.publish(&plain("shop", "1.0.0", "").with("templates/web.yaml", &deployment("server").0.to_string()));
-    let _operator = stage.operator(&[]).await;
+    let env = OperatorEnv::new().await;
+    allow(&env, &json!([]));
+    env.publish(&plain("shop", "1.0.0", "").with("templates/web.yaml", &deployment("server").0.to_string()));
+    let _operator = env.operator(&[]).await;
     let patch = "[{op: replace, path: /spec/template/spec/containers/0/image, value: busybox}]";
-    create(&stage, json!({"patches": [{"target": {"kind": "Deployment"}, "patch": patch}]})).await;
-    stage.ready("web").await;
-    annotate(&stage, SKIP_HOOKS, Some("rewrite,required.image-mirror:rewrite")).await;
+    create(&env, json!({"patches": [{"target": {"kind": "Deployment"}, "patch": patch}]})).await;
+    env.ready("web").await;
+    annotate(&env, SKIP_HOOKS, Some("rewrite,required.image-mirror:rewrite")).await;
     let rule = json!({"packages": ["shop"], "attach": [extension("image-mirror", json!({"mirrors": {"docker.io": "mirror.test"}}))]});
-    configure(&stage, json!({"grants": [{"packages": ["*"], "attachments": "Allowed"}], "extensions": [rule]}));
+    configure(&env, json!({"grants": [{"packages": ["*"], "attachments": "Allowed"}], "extensions": [rule]}));
     let image = async || {
-        stage.object("apps/v1", "Deployment", "server").await["spec"]["template"]["spec"]["containers"][0]["image"]
-            .take()
+        env.object("apps/v1", "Deployment", "server").await["spec"]["template"]["spec"]["containers"][0]["image"].take()
     };
     eventually("the mirror", async || {
         (image().await == "mirror.test/library/busybox").then_some(()).ok_or_else(String::new)
     })
     .await;
-    stage.ready("web").await;
-    annotate(&stage, ROLLBACK_TO, Some("1")).await;
-    says(&stage, "AttachmentsDenied").await;
+    env.ready("web").await;
+    annotate(&env, ROLLBACK_TO, Some("1")).await;
+    says(&env, "AttachmentsDenied").await;
     assert_eq!(image().await, "mirror.test/library/busybox");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_runs_the_delete_hooks_of_the_applied_attachments() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let create_maps = permission("", "ConfigMap", &["create"]);
-    allow(&stage, &json!([create_maps]));
-    stage.publish(&plain("shop", "1.0.0", "").with("values.yaml", "orphanResources: [{kind: ConfigMap, version: v1}]"));
-    let _operator = stage.operator(&[]).await;
+    allow(&env, &json!([create_maps]));
+    env.publish(&plain("shop", "1.0.0", "").with("values.yaml", "orphanResources: [{kind: ConfigMap, version: v1}]"));
+    let _operator = env.operator(&[]).await;
     let farewell = |body: &str| {
         let script = script(&format!("hook('bye', {{ beforeDeleteHelm: 1 }}, (ctx) => {{ {body} }});"));
         json!({"hooks": [{"name": "a", "script": script, "permissions": [create_maps]}]})
     };
-    create(&stage, farewell("ctx.patches.createIfNotExists({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bye' } }); ctx.notYet('the backup runs', 1)")).await;
-    stage.ready("web").await;
-    stage.change("web", farewell("(")).await;
-    says(&stage, "a.ts").await;
-    stage.cluster.delete_application(&stage.id("web")).await.unwrap();
-    says(&stage, "the backup runs").await;
-    assert!(stage.config_map("bye").await.is_object() && data(&stage).await.is_object());
-    annotate(&stage, SKIP_DELETE_HOOKS, Some("true")).await;
-    stage.until("web", "gone", Value::is_null).await;
+    create(&env, farewell("ctx.patches.createIfNotExists({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bye' } }); ctx.notYet('the backup runs', 1)")).await;
+    env.ready("web").await;
+    env.change("web", farewell("(")).await;
+    says(&env, "a.ts").await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    says(&env, "the backup runs").await;
+    assert!(env.config_map("bye").await.is_object() && data(&env).await.is_object());
+    annotate(&env, SKIP_DELETE_HOOKS, Some("true")).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hook_knows_the_transition_and_its_outputs_become_settings_of_a_dependent() {
-    let stage = Stage::new().await;
-    allow(&stage, &json!([]));
+    let env = OperatorEnv::new().await;
+    allow(&env, &json!([]));
     for version in ["1.0.0", "2.0.0"] {
-        stage.publish(&plain("shop", version, ""));
+        env.publish(&plain("shop", version, ""));
     }
-    let operator = stage.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     let announce = r#"const tell = (ctx) => Object.values(ctx.release()).map((it) => JSON.stringify(it)).join(" ");
       hook("after", { afterHelm: 1 }, (ctx) => {
         ctx.setOutput("told", tell(ctx));
@@ -336,29 +336,26 @@ async fn a_hook_knows_the_transition_and_its_outputs_become_settings_of_a_depend
     let source = json!({"kind": "Application", "name": "web", "valuesKey": "word", "targetPath": "text"});
     let spec = json!({"packageName": "shop", "packageVersion": "1.0.0", "settingsFrom": [source]});
     let client = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "client"}, "spec": spec});
-    stage.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &client).await.unwrap();
-    let output =
-        async |name: &str, text: &str| stage.until("web", text, |it| it["status"]["outputs"][name] == text).await;
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &client).await.unwrap();
+    let output = async |name: &str, text: &str| {
+        env.wait_for_application("web", text, |it| it["status"]["outputs"][name] == text).await
+    };
 
-    create(
-        &stage,
-        json!({"hooks": [inline("a", announce)], "settings": {"text": "one", "password": "first-password"}}),
-    )
-    .await;
+    create(&env, json!({"hooks": [inline("a", announce)], "settings": {"text": "one", "password": "first-password"}}))
+        .await;
     output("told", r#""Install" true null null"#).await;
-    stage.shows("client", "word", json!("one")).await;
-    let first = revision(&stage).await;
+    env.shows("client", "word", json!("one")).await;
+    let first = revision(&env).await;
 
-    stage
-        .change("web", json!({"packageVersion": "2.0.0", "settings": {"text": "two", "password": "second-password"}}))
+    env.change("web", json!({"packageVersion": "2.0.0", "settings": {"text": "two", "password": "second-password"}}))
         .await;
     output("before", r#""Upgrade" false {"text":"one"} "1.0.0""#).await;
     let upgraded = r#""Upgrade" true {"text":"one"} "1.0.0""#;
     output("told", upgraded).await;
-    stage.shows("client", "word", json!("two")).await;
-    let _operator = restart(&stage, operator).await;
-    assert_eq!(stage.ready("web").await["status"]["outputs"]["told"], upgraded);
+    env.shows("client", "word", json!("two")).await;
+    let _operator = restart(&env, operator).await;
+    assert_eq!(env.ready("web").await["status"]["outputs"]["told"], upgraded);
 
-    annotate(&stage, ROLLBACK_TO, Some(&first.to_string())).await;
-    stage.shows("client", "word", json!("one")).await;
+    annotate(&env, ROLLBACK_TO, Some(&first.to_string())).await;
+    env.shows("client", "word", json!("one")).await;
 }

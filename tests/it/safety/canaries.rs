@@ -5,11 +5,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use crate::operator::debug::Desk;
 use crate::operator::debug::web::WebUi;
 use crate::operator::observability::collector;
-use crate::operator::{Stage, eventually, plain};
-use crate::world::component;
+use crate::support::{OperatorEnv, TestCli, component, eventually, plain};
 
 /// The setting `word` selects how the canaries are spilled.
 const TEMPLATE: &str = r#"
@@ -64,14 +62,14 @@ fn assert_clean(what: &str, output: &str, canaries: &[&str]) {
     }
 }
 
-async fn plant(stage: &Stage, name: &str) {
+async fn plant(env: &OperatorEnv, name: &str) {
     let metadata = json!({"name": name, "labels": {"packages.deckhouse.io/instance": "web"}});
     let secret = json!({"metadata": metadata, "stringData": {"k": format!("Canary-{name}")}});
-    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
 }
 
-async fn assert_web_ui_is_clean(desk: &Desk, canaries: &[&str]) {
-    let (ui, namespace) = (WebUi::start(desk).await, desk.stage.api.namespace());
+async fn assert_web_ui_is_clean(cli: &TestCli, canaries: &[&str]) {
+    let (ui, namespace) = (WebUi::start(cli).await, cli.env.api.namespace());
     let root = format!("/api/v1/namespaces/{namespace}/applications/web");
     let get = async |view: &str, evidence: &str| {
         let document = ui.get(&format!("{root}{view}"), evidence).await;
@@ -93,65 +91,65 @@ async fn assert_web_ui_is_clean(desk: &Desk, canaries: &[&str]) {
 }
 
 async fn no_output_has_a_canary(log_format: &str) {
-    let desk = Desk::new().await;
-    let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
-    stage.publish(&leaky());
-    plant(stage, "found").await;
-    plant(stage, "sourced").await;
-    stage.install("web", "leaky", json!({"password": "Canary-named", "marked": "Canary-marked"})).await;
+    let cli = TestCli::new().await;
+    let (env, namespace) = (&cli.env, cli.env.api.namespace());
+    env.publish(&leaky());
+    plant(env, "found").await;
+    plant(env, "sourced").await;
+    env.install("web", "leaky", json!({"password": "Canary-named", "marked": "Canary-marked"})).await;
     let source = json!({"kind": "Secret", "name": "sourced", "valuesKey": "k", "targetPath": "sourced"});
-    stage.change("web", json!({"settingsFrom": [source]})).await;
+    env.change("web", json!({"settingsFrom": [source]})).await;
     let (url, spans) = collector().await;
-    let mut program = stage.program();
-    let data = format!("--data-dir={}", stage.path("data").display());
-    program.args(stage.arguments(&["--secure-listen=127.0.0.1:0", "--log-level=debug", &data, log_format]));
+    let mut program = env.program();
+    let data = format!("--data-dir={}", env.path("data").display());
+    program.args(env.arguments(&["--secure-listen=127.0.0.1:0", "--log-level=debug", &data, log_format]));
     program.envs([
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*url),
         ("OTEL_BSP_SCHEDULE_DELAY", "50"),
         ("NO_PROXY", "127.0.0.1"),
     ]);
-    let _operator = program.stderr(std::fs::File::create(stage.path("log")).unwrap()).spawn().unwrap();
-    stage.ready("web").await;
-    let made = stage.object("v1", "Secret", "made").await;
+    let _operator = program.stderr(std::fs::File::create(env.path("log")).unwrap()).spawn().unwrap();
+    env.ready("web").await;
+    let made = env.object("v1", "Secret", "made").await;
     let generated = String::from_utf8(STANDARD.decode(made["data"]["generated"].as_str().unwrap()).unwrap()).unwrap();
     let canaries = ["Canary-", "CanaryPem", "73914628501", generated.strip_prefix("user:").unwrap()];
-    desk.shows("dump web --show-secrets", &["Canary-sourced"]).await;
+    cli.shows("dump web --show-secrets", &["Canary-sourced"]).await;
 
-    plant(stage, "watched").await;
-    let logs = desk.shows("logs web --tail 1 -o json", &["watched {"]).await;
+    plant(env, "watched").await;
+    let logs = cli.shows("logs web --tail 1 -o json", &["watched {"]).await;
     assert_clean("logs", &logs, &canaries);
     let run = format!("runs {} -o json", serde_json::from_str::<Value>(&logs).unwrap()["run"]);
     for line in [&run, "snapshots web -o json"] {
-        assert_clean(line, &desk.shows(line, &["(redacted)"]).await, &canaries);
+        assert_clean(line, &cli.shows(line, &["(redacted)"]).await, &canaries);
     }
-    let plan = format!("plan {} --name web -n {namespace}", stage.path("packages/leaky/1.0.0").display());
+    let plan = format!("plan {} --name web -n {namespace}", env.path("packages/leaky/1.0.0").display());
     for (word, evidence) in [("fail", "spilled-by-template"), ("label", "spilled-by-server"), ("number", "stringData")]
     {
-        stage.change("web", json!({"settings": {"word": word}})).await;
-        let application = stage.until("web", evidence, |it| it["status"].to_string().contains(evidence)).await;
+        env.change("web", json!({"settings": {"word": word}})).await;
+        let application =
+            env.wait_for_application("web", evidence, |it| it["status"].to_string().contains(evidence)).await;
         assert_clean("the status", &application["status"].to_string(), &canaries);
-        assert_clean("dump", &desk.shows("dump web -o json", &[evidence]).await, &canaries);
-        assert_clean("why", &desk.shows("why web", &[evidence]).await, &canaries);
-        let rendered = desk.run(&format!("render {namespace}/web")).await.1;
-        let planned = format!("{:?}", stage.program().args(plan.split(' ')).output().await.unwrap());
+        assert_clean("dump", &cli.shows("dump web -o json", &[evidence]).await, &canaries);
+        assert_clean("why", &cli.shows("why web", &[evidence]).await, &canaries);
+        let rendered = cli.run(&format!("render {namespace}/web")).await.1;
+        let planned = format!("{:?}", env.program().args(plan.split(' ')).output().await.unwrap());
         for output in [rendered, planned] {
             assert!(output.contains(evidence), "{output}");
             assert_clean("a render or plan", &output, &canaries);
         }
     }
-    stage.change("web", json!({"settings": {"word": "hello"}})).await;
-    stage.ready("web").await;
-    plant(stage, "filtered").await;
+    env.change("web", json!({"settings": {"word": "hello"}})).await;
+    env.ready("web").await;
+    plant(env, "filtered").await;
 
     let having = |text: String, part| if text.contains::<&str>(part) { Ok(text) } else { Err(text) };
-    assert_clean("dump", &desk.shows("dump web -o json", &["/filtered"]).await, &canaries);
-    Box::pin(assert_web_ui_is_clean(&desk, &canaries)).await;
-    let events =
-        eventually("Events", async || having(json!(stage.list("Event", "").await).to_string(), "spilled")).await;
+    assert_clean("dump", &cli.shows("dump web -o json", &["/filtered"]).await, &canaries);
+    Box::pin(assert_web_ui_is_clean(&cli, &canaries)).await;
+    let events = eventually("Events", async || having(json!(env.list("Event", "").await).to_string(), "spilled")).await;
     assert_clean("an Event", &events, &canaries);
     let spans = eventually("spans", async || having(format!("{:?}", spans.lock().unwrap()), "error.type")).await;
     assert_clean("a span", &spans, &canaries);
-    for line in having(std::fs::read_to_string(stage.path("log")).unwrap(), "spilled-by-server").unwrap().lines() {
+    for line in having(std::fs::read_to_string(env.path("log")).unwrap(), "spilled-by-server").unwrap().lines() {
         assert_clean("the log", line, &canaries);
     }
 }
@@ -168,18 +166,19 @@ async fn no_output_has_a_canary_with_text_logs() {
 
 #[tokio::test]
 async fn the_secret_of_one_application_leaves_the_status_of_another_alone() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let schema = "{type: object, additionalProperties: {type: string}}";
     let template = r#"{{ fail (print "echo " .Values.word) }}"#;
-    stage.publish(
+    env.publish(
         &plain("parrot", "1.0.0", "").with("openapi/settings.yaml", schema).with("templates/config.yaml", template),
     );
-    let _operator = stage.operator(&[]).await;
+    let _operator = env.operator(&[]).await;
     for (name, password, shown) in [("owner", "same-text", "echo (redacted)"), ("other", "unrelated", "echo same-text")]
     {
-        stage.install(name, "parrot", json!({"word": "same-text", "password": password})).await;
+        env.install(name, "parrot", json!({"word": "same-text", "password": password})).await;
         let status =
-            stage.until(name, "failed", |it| it["status"].to_string().contains("echo ")).await["status"].to_string();
+            env.wait_for_application(name, "failed", |it| it["status"].to_string().contains("echo ")).await["status"]
+                .to_string();
         assert!(status.contains(shown), "{status}");
     }
 }

@@ -11,7 +11,7 @@ use barbless_cluster::Cluster;
 use barbless_domain::identity::Gvk;
 use serde_json::{Value, json};
 
-use crate::operator::{Stage, plain};
+use crate::support::{OperatorEnv, plain};
 
 /// How the discovery of `policy/v1` fails.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -30,7 +30,7 @@ struct Outage {
     requests: AtomicUsize,
 }
 
-fn proxy(stage: &Stage, mode: Mode, code: StatusCode) -> (axum::Router, Arc<Outage>) {
+fn proxy(env: &OperatorEnv, mode: Mode, code: StatusCode) -> (axum::Router, Arc<Outage>) {
     let outage = Arc::<Outage>::default();
     let shared = Arc::clone(&outage);
     let layer = from_fn(move |mut request: Request, next: Next| {
@@ -61,17 +61,17 @@ fn proxy(stage: &Stage, mode: Mode, code: StatusCode) -> (axum::Router, Arc<Outa
             axum::Json(document).into_response()
         }
     });
-    (stage.api.router().layer(layer), outage)
+    (env.api.router().layer(layer), outage)
 }
 
 #[tokio::test]
 async fn a_failed_group_keeps_its_kinds_and_is_not_retried() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let (busy, missing) = (StatusCode::SERVICE_UNAVAILABLE, StatusCode::NOT_FOUND);
     for (mode, code, requests) in
         [(Mode::Stale, missing, 0), (Mode::Omitted, busy, 1), (Mode::Legacy, busy, 1), (Mode::Legacy, missing, 1)]
     {
-        let (router, outage) = proxy(&stage, mode, code);
+        let (router, outage) = proxy(&env, mode, code);
         let cluster = Cluster::new(barbless::app::client_by(router, "default"));
         for active in [false, true] {
             outage.active.store(active, SeqCst);
@@ -92,8 +92,8 @@ async fn a_failed_group_keeps_its_kinds_and_is_not_retried() {
 
 #[tokio::test]
 async fn a_group_that_was_removed_goes() {
-    let stage = Stage::new().await;
-    let (router, outage) = proxy(&stage, Mode::Omitted, StatusCode::NOT_FOUND);
+    let env = OperatorEnv::new().await;
+    let (router, outage) = proxy(&env, Mode::Omitted, StatusCode::NOT_FOUND);
     let cluster = Cluster::new(barbless::app::client_by(router, "default"));
     for removed in [false, true] {
         outage.active.store(removed, SeqCst);
@@ -104,40 +104,41 @@ async fn a_group_that_was_removed_goes() {
 
 #[tokio::test]
 async fn after_a_restart_only_renders_that_ask_about_undiscovered_kinds_wait() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let guards = [
         ("computed", r#".Capabilities.APIVersions.Has (printf "%s/v1/PodDisruptionBudget" "policy")"#, true),
         ("searched", r#"contains "policy/v1/PodDisruptionBudget" (toJson .Capabilities.APIVersions)"#, true),
         ("group", r#".Capabilities.APIVersions.Has "policy/v1""#, false),
         ("unrelated", r#"not (.Capabilities.APIVersions.Has "absent.example.org/v1/Widget")"#, false),
     ];
-    let operator = stage.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     for (name, guard, _) in guards {
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
-        stage.publish(
+        env.publish(
             &plain(name, "1.0.0", "")
                 .with("templates/guarded.yaml", &format!("{{{{ if {guard} }}}}\n{object}\n{{{{ end }}}}")),
         );
-        stage.install(name, name, json!({})).await;
-        stage.ready(name).await;
+        env.install(name, name, json!({})).await;
+        env.ready(name).await;
     }
     operator.stop().await;
-    let (router, outage) = proxy(&stage, Mode::Stale, StatusCode::SERVICE_UNAVAILABLE);
+    let (router, outage) = proxy(&env, Mode::Stale, StatusCode::SERVICE_UNAVAILABLE);
     outage.active.store(true, SeqCst);
-    let _operator = stage.operator_on(stage.api.seen_by_the_program(router), &[]).await;
+    let _operator = env.operator_on(env.api.seen_by_the_program(router), &[]).await;
     for (name, _, waits) in guards {
-        stage.change(name, json!({"settings": {"word": "next"}})).await;
+        env.change(name, json!({"settings": {"word": "next"}})).await;
         if waits {
-            stage
-                .until(name, "waiting", |it| it["status"]["summary"].to_string().contains("policy/v1 are unknown"))
-                .await;
+            env.wait_for_application(name, "waiting", |it| {
+                it["status"]["summary"].to_string().contains("policy/v1 are unknown")
+            })
+            .await;
         } else {
-            stage.ready(name).await;
+            env.ready(name).await;
         }
-        assert!(stage.config_map(name).await.is_object(), "{name}");
+        assert!(env.config_map(name).await.is_object(), "{name}");
     }
     outage.active.store(false, SeqCst);
     for (name, ..) in guards {
-        stage.shows(name, "word", json!("next")).await;
+        env.shows(name, "word", json!("next")).await;
     }
 }

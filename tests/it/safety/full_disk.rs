@@ -7,24 +7,24 @@ use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::operator::{Stage, eventually, plain, witnessed};
+use crate::support::{OperatorEnv, eventually, isolated_command, plain, witnessed};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_works_with_a_data_folder_that_is_full_or_fills_up() {
-    let stage = Stage::new().await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    stage.publish(&plain("plain", "1.0.0", ""));
-    let _api = stage.serve(stage.api.router()).await;
-    let data_dir = format!("--data-dir={}", stage.path("data").display());
+    let env = OperatorEnv::new().await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    env.publish(&plain("plain", "1.0.0", ""));
+    let _api = env.serve(env.api.router()).await;
+    let data_dir = format!("--data-dir={}", env.path("data").display());
     // Unlike a full disk, the limit also applies to the memory image of a component, so hooks need a few blocks.
     for (name, package, limit) in [("full", "plain", "0"), ("tight", "shop", "200"), ("filling", "shop", "unlimited")] {
-        let mut command = tokio::process::Command::new("sh");
+        let mut command = tokio::process::Command::from(isolated_command("sh"));
         command.args([
             "-c",
             &format!("trap '' XFSZ; ulimit -f {limit}; exec \"$0\" \"$@\""),
             env!("CARGO_BIN_EXE_barbless"),
         ]);
-        command.args(stage.arguments(&[&data_dir])).env("KUBECONFIG", stage.path("kubeconfig"));
+        command.args(env.arguments(&[&data_dir])).env("KUBECONFIG", env.path("kubeconfig"));
         let mut operator = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         let mut lines = BufReader::new(operator.stderr.take().unwrap()).lines();
         let log = tokio::sync::watch::Sender::new(String::new());
@@ -41,14 +41,14 @@ async fn the_operator_works_with_a_data_folder_that_is_full_or_fills_up() {
             })
             .await;
         };
-        stage.install(name, package, json!({})).await;
-        stage.ready(name).await;
+        env.install(name, package, json!({})).await;
+        env.ready(name).await;
         let pid = Pid::from_raw(operator.id().unwrap().cast_signed());
         prlimit(pid, Resource::Fsize, Rlimit { current: Some(0), maximum: Some(0) }).unwrap();
-        stage.change(name, json!({"settings": {"word": "changed"}})).await;
-        stage.shows(name, "word", json!("changed")).await;
+        env.change(name, json!({"settings": {"word": "changed"}})).await;
+        env.shows(name, "word", json!("changed")).await;
         logged("kept in memory only").await;
-        stage.delete(name).await;
+        env.delete(name).await;
         rustix::process::kill_process(pid.unwrap(), rustix::process::Signal::TERM).unwrap();
         assert!(operator.wait().await.unwrap().success());
     }

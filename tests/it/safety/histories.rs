@@ -14,7 +14,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use super::generated::{MANIFEST, copy_as_helm_rollback, with_token_hook};
-use crate::operator::{Operating, Stage, eventually, plain};
+use crate::support::{OperatorEnv, TestOperator, eventually, plain};
 
 const VERSIONS: usize = 3;
 const GENERATORS: [&str; 6] = [
@@ -69,8 +69,8 @@ fn versions(rng: &mut Rng) -> Vec<PackageSource> {
 }
 
 struct History {
-    stage: Stage,
-    operator: Option<Operating>,
+    env: OperatorEnv,
+    operator: Option<TestOperator>,
     rng: Rng,
     enabled: BTreeSet<String>,
     version: usize,
@@ -87,9 +87,9 @@ impl History {
 
     /// Starts an operator and waits for its first reconciliation, which the stored status does not show.
     async fn start(&mut self) {
-        let operator = self.stage.operator(&[]).await;
+        let operator = self.env.operator(&[]).await;
         eventually("a reconciliation", async || {
-            let app = operator.shared.fleet.get(&self.stage.id("app")).ok_or("no loop")?.state();
+            let app = operator.shared.fleet.get(&self.env.id("app")).ok_or("no loop")?.state();
             let is_done = app.desired().is_some() && app.is_idle() && app.status().summary.state == "Ready";
             is_done.then_some(()).ok_or_else(|| format!("{:?}", app.status().summary))
         })
@@ -98,7 +98,7 @@ impl History {
     }
 
     async fn revision(&self) -> u32 {
-        self.stage.cluster.latest_release(&self.stage.id("app")).await.unwrap().unwrap().revision
+        self.env.cluster.latest_release(&self.env.id("app")).await.unwrap().unwrap().revision
     }
 
     /// Applies the enabled Secrets and the version.
@@ -106,9 +106,9 @@ impl History {
         self.changes += 1;
         let word = format!("{} {:?}", self.changes, Vec::from_iter(&self.enabled)).replace('"', "");
         let spec = json!({"packageVersion": format!("{}.0.0", self.version), "settings": {"word": word}});
-        self.stage.change("app", spec).await;
-        self.stage.shows("app", "word", word.into()).await;
-        self.stage.ready("app").await;
+        self.env.change("app", spec).await;
+        self.env.shows("app", "word", word.into()).await;
+        self.env.ready("app").await;
         self.check().await;
     }
 
@@ -122,7 +122,7 @@ impl History {
 
     async fn check(&mut self) {
         let mut found = BTreeSet::new();
-        for mut secret in self.stage.list("Secret", "").await {
+        for mut secret in self.env.list("Secret", "").await {
             let Some(name) = secret["metadata"]["name"].as_str().filter(|it| it.starts_with("slot-")) else { continue };
             let (name, value) = (name.to_owned(), secret["data"]["a"].take());
             match self.values.get(&name) {
@@ -137,7 +137,7 @@ impl History {
     }
 
     async fn take(&mut self, step: Step) {
-        let (id, revision) = (self.stage.id("app"), self.revision().await);
+        let (id, revision) = (self.env.id("app"), self.revision().await);
         match step {
             Step::Restart => {
                 self.stop().await;
@@ -146,8 +146,8 @@ impl History {
             }
             Step::UnrelatedSetting => {
                 self.changes += 1;
-                self.stage.change("app", json!({"settings": {"failIn": self.changes.to_string()}})).await;
-                self.stage.ready("app").await;
+                self.env.change("app", json!({"settings": {"failIn": self.changes.to_string()}})).await;
+                self.env.ready("app").await;
                 assert_eq!(self.revision().await, revision);
             }
             Step::Toggle => self.toggle().await,
@@ -158,9 +158,13 @@ impl History {
             Step::Rollback => {
                 let before = self.enabled.clone();
                 self.toggle().await;
-                self.stage.cluster.annotate_application(&id, ROLLBACK_TO, Some(&revision.to_string())).await.unwrap();
-                self.stage.until("app", "rolled back", |it| it["metadata"]["annotations"][ROLLBACK_TO].is_null()).await;
-                self.stage.ready("app").await;
+                self.env.cluster.annotate_application(&id, ROLLBACK_TO, Some(&revision.to_string())).await.unwrap();
+                self.env
+                    .wait_for_application("app", "rolled back", |it| {
+                        it["metadata"]["annotations"][ROLLBACK_TO].is_null()
+                    })
+                    .await;
+                self.env.ready("app").await;
                 let after = std::mem::replace(&mut self.enabled, before);
                 self.check().await;
                 self.enabled = after;
@@ -171,23 +175,23 @@ impl History {
                 self.enabled.insert(format!("slot-{}", self.rng.usize(..SLOTS)));
                 self.apply().await;
                 self.stop().await;
-                copy_as_helm_rollback(&self.stage, "app", revision).await;
+                copy_as_helm_rollback(&self.env, "app", revision).await;
                 self.start().await;
             }
             Step::Prune => {
                 self.stop().await;
-                for record in self.stage.cluster.release_history(&id).await.unwrap().iter().rev().skip(1) {
+                for record in self.env.cluster.release_history(&id).await.unwrap().iter().rev().skip(1) {
                     let path = format!("secrets/sh.helm.release.v1.app.v{}", record.revision);
-                    self.stage.send("DELETE", "api/v1", &path, &json!({})).await.unwrap();
+                    self.env.send("DELETE", "api/v1", &path, &json!({})).await.unwrap();
                 }
                 self.start().await;
                 assert_eq!(self.revision().await, revision);
             }
             Step::Suspend => {
-                self.stage.platform(&json!({"modules": {}}));
-                self.stage.suspended("app").await;
+                self.env.platform(&json!({"modules": {}}));
+                self.env.suspended("app").await;
                 self.stop().await;
-                self.stage.platform(&json!({"modules": {"storage": "1.0.0"}}));
+                self.env.platform(&json!({"modules": {"storage": "1.0.0"}}));
                 self.start().await;
             }
         }
@@ -199,15 +203,15 @@ impl History {
 async fn generated_values_and_hook_values_stay_in_their_fields() {
     use Step::*;
     let seed = std::env::var("BARBLESS_SEED").map_or(1, |it| it.parse().unwrap());
-    let (stage, mut rng) = (Stage::new().await, Rng::with_seed(seed));
-    versions(&mut rng).iter().for_each(|source| stage.publish(source));
-    stage.platform(&json!({"modules": {"storage": "1.0.0"}}));
-    stage.install("app", "shop", json!({})).await;
+    let (env, mut rng) = (OperatorEnv::new().await, Rng::with_seed(seed));
+    versions(&mut rng).iter().for_each(|source| env.publish(source));
+    env.platform(&json!({"modules": {"storage": "1.0.0"}}));
+    env.install("app", "shop", json!({})).await;
     let mut steps =
         [Restart, UnrelatedSetting, Toggle, Toggle, Upgrade, Rollback, HelmRollback, Prune, Suspend].repeat(2);
     rng.shuffle(&mut steps);
     let enabled = (0..SLOTS).filter(|_| rng.bool()).map(|index| format!("slot-{index}")).collect();
-    let mut history = History { stage, operator: None, rng, enabled, version: 1, changes: 0, values: BTreeMap::new() };
+    let mut history = History { env, operator: None, rng, enabled, version: 1, changes: 0, values: BTreeMap::new() };
     history.start().await;
     history.apply().await;
     for step in steps {

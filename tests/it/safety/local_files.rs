@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
+use crate::support::barbless_command;
+
 /// Whether the command succeeded, and all that it printed.
 fn run(folder: &Path, line: &str) -> (bool, String) {
-    let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
-    program.current_dir(folder).env_remove("KUBECONFIG").env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"));
+    let mut program = barbless_command();
+    program.current_dir(folder).env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"));
     let output = program.args(line.split(' ')).output().unwrap();
     (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }

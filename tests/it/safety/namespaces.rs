@@ -2,27 +2,25 @@
 
 use serde_json::{Value, json};
 
-use crate::operator::{Stage, eventually, plain, witnessed};
-use crate::target::Target;
+use crate::support::{OperatorEnv, TestCluster, eventually, plain, witnessed};
 
 const RBAC: &str = "rbac.authorization.k8s.io/v1";
 const HOOK: &str =
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: bye, annotations: {helm.sh/hook: 'pre-delete,post-delete'}}}";
 
 /// Installs `shop` beside `objects` in a new namespace, and deletes the namespace.
-async fn install_and_delete(stage: &Stage, objects: &[Value], once_ready: impl AsyncFnOnce()) {
-    let tenant = format!("{}-tenant", stage.api.namespace());
+async fn install_and_delete(env: &OperatorEnv, objects: &[Value], once_ready: impl AsyncFnOnce()) {
+    let tenant = format!("{}-tenant", env.api.namespace());
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": tenant}});
-    stage.request("POST", "/api/v1/namespaces", &namespace).await.unwrap();
+    env.request("POST", "/api/v1/namespaces", &namespace).await.unwrap();
     for object in objects {
-        stage.cluster.apply_object("kubectl", &tenant, object).await.unwrap();
+        env.cluster.apply_object("kubectl", &tenant, object).await.unwrap();
     }
-    let _operator = stage.operator(&[&format!("--watch-namespace={tenant}")]).await;
+    let _operator = env.operator(&[&format!("--watch-namespace={tenant}")]).await;
     let id = barbless_domain::identity::ApplicationId::new(&tenant, "web").unwrap();
-    stage.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
-    let summary = async || {
-        stage.cluster.application(&id).await.unwrap().map(|it| json!(it.application.status)["summary"].clone())
-    };
+    env.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
+    let summary =
+        async || env.cluster.application(&id).await.unwrap().map(|it| json!(it.application.status)["summary"].clone());
     eventually("Ready", async || {
         let summary = summary().await.unwrap();
         (summary["state"] == "Ready").then_some(()).ok_or(summary.to_string())
@@ -35,37 +33,39 @@ async fn install_and_delete(stage: &Stage, objects: &[Value], once_ready: impl A
         format!("/api/v1/namespaces/{tenant}/secrets"),
         format!("/api/v1/namespaces/{tenant}"),
     ] {
-        stage.request("DELETE", &path, &json!({})).await.unwrap();
+        env.request("DELETE", &path, &json!({})).await.unwrap();
     }
     eventually("the deletion", async || summary().await.map_or(Ok(()), |it| Err(it.to_string()))).await;
 }
 
 #[tokio::test]
 async fn delete_hooks_that_create_objects_do_not_block_a_namespace() {
-    let stage = Stage::new().await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    install_and_delete(&stage, &[], async || ()).await;
+    let env = OperatorEnv::new().await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    install_and_delete(&env, &[], async || ()).await;
 }
 
 #[tokio::test]
 async fn helm_delete_hooks_do_not_block_a_namespace() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", "").with("templates/hook.yaml", HOOK));
-    let tenant = format!("{}-tenant", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", "").with("templates/hook.yaml", HOOK));
+    let tenant = format!("{}-tenant", env.api.namespace());
     let record = format!("/api/v1/namespaces/{tenant}/secrets/sh.helm.release.v1.web.v1");
     // The record with the hook outlives the start of the deletion.
     let hold = async || {
-        drop(stage.request("PATCH", &record, &json!({"metadata": {"finalizers": ["example.com/hold"]}})).await.unwrap())
+        drop(env.request("PATCH", &record, &json!({"metadata": {"finalizers": ["example.com/hold"]}})).await.unwrap())
     };
-    install_and_delete(&stage, &[], hold).await;
-    stage.request("PATCH", &record, &json!({"metadata": {"finalizers": null}})).await.unwrap();
+    install_and_delete(&env, &[], hold).await;
+    env.request("PATCH", &record, &json!({"metadata": {"finalizers": null}})).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_service_account_that_lost_its_rights_does_not_block_a_namespace() {
-    let stage = Stage::on(Target::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await).await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    stage.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
+    let env =
+        OperatorEnv::on(TestCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await)
+            .await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "serviceAccount": "deployer"}]));
     let role = json!({
         "apiVersion": RBAC, "kind": "Role", "metadata": {"name": "deployer"},
         "rules": [{"apiGroups": [""], "resources": ["configmaps", "secrets"], "verbs": ["*"]}],
@@ -73,40 +73,40 @@ async fn a_service_account_that_lost_its_rights_does_not_block_a_namespace() {
     let binding = json!({
         "apiVersion": RBAC, "kind": "RoleBinding", "metadata": {"name": "deployer"},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "deployer"},
-        "subjects": [{"kind": "ServiceAccount", "name": "deployer", "namespace": format!("{}-tenant", stage.api.namespace())}],
+        "subjects": [{"kind": "ServiceAccount", "name": "deployer", "namespace": format!("{}-tenant", env.api.namespace())}],
     });
-    install_and_delete(&stage, &[role, binding], async || ()).await;
+    install_and_delete(&env, &[role, binding], async || ()).await;
 }
 
 #[tokio::test]
 async fn cluster_scoped_objects_are_deleted_although_the_records_went_first() {
-    let stage = Stage::new().await;
-    let name = stage.api.namespace();
+    let env = OperatorEnv::new().await;
+    let name = env.api.namespace();
     let role = json!({"apiVersion": RBAC, "kind": "ClusterRole", "metadata": {"name": name}});
     let permissions =
         "permissions: [{apiGroups: [rbac.authorization.k8s.io], kinds: [ClusterRole], verbs: [apply], cluster: true}]";
-    stage.publish(&plain("shop", "1.0.0", permissions).with("templates/role.yaml", &role.to_string()));
+    env.publish(&plain("shop", "1.0.0", permissions).with("templates/role.yaml", &role.to_string()));
     let target = barbless_domain::identity::ObjectRef::of(&role).unwrap();
-    let exists = async || stage.cluster.get(&target).await.unwrap().is_some();
-    install_and_delete(&stage, &[], async || assert!(exists().await)).await;
+    let exists = async || env.cluster.get(&target).await.unwrap().is_some();
+    install_and_delete(&env, &[], async || assert!(exists().await)).await;
     assert!(!exists().await);
 }
 
 #[tokio::test]
 async fn a_package_that_cannot_be_loaded_does_not_block_a_namespace() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let tenant = format!("{}-tenant", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let tenant = format!("{}-tenant", env.api.namespace());
     let path = format!("/apis/deckhouse.io/v1alpha1/namespaces/{tenant}/applications/web");
     // Another grant restarts the application, which then has to load its package again.
     let lose_package = async || {
-        std::fs::remove_dir_all(stage.path("packages/shop")).unwrap();
-        stage.configure(&json!({}), &json!([]));
+        std::fs::remove_dir_all(env.path("packages/shop")).unwrap();
+        env.configure(&json!({}), &json!([]));
         eventually("the failure", async || {
-            let status = stage.request("GET", &path, &json!({})).await.unwrap()["status"].to_string();
+            let status = env.request("GET", &path, &json!({})).await.unwrap()["status"].to_string();
             status.contains("DownloadFailed").then_some(()).ok_or(status)
         })
         .await;
     };
-    install_and_delete(&stage, &[], lose_package).await;
+    install_and_delete(&env, &[], lose_package).await;
 }

@@ -9,8 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::policy::{configure, warns, workload};
-use crate::operator::{Stage, eventually, plain};
-use crate::release::site::{pack, unpack};
+use crate::support::{OperatorEnv, eventually, pack, plain, unpack};
 
 fn package(name: &str, version: &str, objects: &[Value]) -> PackageSource {
     let documents = Vec::from_iter(objects.iter().map(Value::to_string));
@@ -53,22 +52,21 @@ fn budget(name: &str, labels: &Value) -> Value {
     object("policy/v1", "PodDisruptionBudget", name, json!({"maxUnavailable": 1, "selector": {"matchLabels": labels}}))
 }
 
-async fn enforcing() -> Stage {
-    let stage = Stage::new().await;
-    configure(&stage, json!({"enforcement": "enforce"}));
-    stage
+async fn enforcing() -> OperatorEnv {
+    let env = OperatorEnv::new().await;
+    configure(&env, json!({"enforcement": "enforce"}));
+    env
 }
 
 #[tokio::test]
 async fn every_built_in_namespaced_kind_is_classified() {
-    let stage = Stage::new().await;
-    let client = stage.api.client();
+    let env = OperatorEnv::new().await;
+    let client = env.api.client();
     let mut versions = vec!["v1".to_owned()];
-    if stage.api.is_real() {
+    if env.api.is_real() {
         // This label tells the API server's own groups from those of CRDs, which other tests add and remove.
         let services = Gvk::parse("apiregistration.k8s.io/v1", "APIService").unwrap();
-        let own =
-            stage.cluster.list(&services, None, "kube-aggregator.kubernetes.io/automanaged=onstart").await.unwrap();
+        let own = env.cluster.list(&services, None, "kube-aggregator.kubernetes.io/automanaged=onstart").await.unwrap();
         let specs = own.iter().filter_map(|it| Some((it["spec"]["group"].as_str()?, it["spec"]["version"].as_str()?)));
         versions.extend(specs.map(|(group, version)| format!("{group}/{version}")));
     } else {
@@ -91,13 +89,13 @@ async fn every_built_in_namespaced_kind_is_classified() {
 
 #[tokio::test]
 async fn a_package_without_a_grant_cannot_scale_claim_or_adopt_the_objects_of_others() {
-    let stage = enforcing().await;
+    let env = enforcing().await;
     let containers = json!([{"name": "c", "image": "example.com/c"}]);
     let pod = json!({"metadata": {"name": "bare", "labels": {"app": "bare"}}, "spec": {"containers": containers}});
     // A real API server refuses Pods until the namespace has its default ServiceAccount.
-    eventually("the Pod", async || stage.send("POST", "api/v1", "pods", &pod).await.map_err(|it| it.to_string())).await;
-    stage.send("POST", "api/v1", "persistentvolumeclaims", &claim("data-db-0")).await.unwrap();
-    stage.send("POST", "apis/apps/v1", "statefulsets", &of_kind("StatefulSet", "theirs")).await.unwrap();
+    eventually("the Pod", async || env.send("POST", "api/v1", "pods", &pod).await.map_err(|it| it.to_string())).await;
+    env.send("POST", "api/v1", "persistentvolumeclaims", &claim("data-db-0")).await.unwrap();
+    env.send("POST", "apis/apps/v1", "statefulsets", &of_kind("StatefulSet", "theirs")).await.unwrap();
     let mut restore = claim("copy")["spec"].take();
     restore["dataSource"] = json!({"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": "nightly"});
     let attempts = [
@@ -111,53 +109,54 @@ async fn a_package_without_a_grant_cannot_scale_claim_or_adopt_the_objects_of_ot
         ("limit", object("v1", "ResourceQuota", "none", json!({"hard": {"pods": "0"}})), "'apply' on ResourceQuota"),
     ];
     for (name, object, _) in &attempts {
-        stage.publish(&package(name, "1.0.0", std::slice::from_ref(object)));
-        stage.install(name, name, json!({})).await;
+        env.publish(&package(name, "1.0.0", std::slice::from_ref(object)));
+        env.install(name, name, json!({})).await;
     }
-    let _operator = stage.operator(&[]).await;
+    let _operator = env.operator(&[]).await;
     for (name, object, message) in &attempts {
-        stage.fails_with(name, "NotGranted").await;
-        stage.until(name, message, |it| it["status"]["summary"]["message"].to_string().contains(message)).await;
+        env.fails_with(name, "NotGranted").await;
+        env.wait_for_application(name, message, |it| it["status"]["summary"]["message"].to_string().contains(message))
+            .await;
         let [version, kind, own] = [&object["apiVersion"], &object["kind"], &object["metadata"]["name"]];
-        let live = stage.object(version.as_str().unwrap(), kind.as_str().unwrap(), own.as_str().unwrap()).await;
+        let live = env.object(version.as_str().unwrap(), kind.as_str().unwrap(), own.as_str().unwrap()).await;
         assert_eq!(live, Value::Null, "{name}");
     }
     let consent = json!({"metadata": {"annotations": {USABLE_BY: "claim"}}});
-    stage.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0", &consent).await.unwrap();
-    stage.ready("claim").await;
+    env.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0", &consent).await.unwrap();
+    env.ready("claim").await;
 }
 
 #[tokio::test]
 async fn an_ordinary_chart_installs_upgrades_and_returns_to_its_pvcs_without_a_grant() {
-    let stage = enforcing().await;
+    let env = enforcing().await;
     let (mut web, mut db) = (of_kind("Deployment", "web"), database("db"));
     (web["spec"]["replicas"], db["spec"]["replicas"]) = (json!(1), json!(1));
     let objects =
         [web, db, service("web"), service("db"), autoscaler("Deployment", "web"), budget("db", &json!({"app": "db"}))];
     for version in ["1.0.0", "2.0.0"] {
-        stage.publish(&package("shop", version, &objects));
+        env.publish(&package("shop", version, &objects));
     }
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
-    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    stage.shows("web", "version", json!("2.0.0")).await;
-    stage.ready("web").await;
-    let kept = stage.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", json!("2.0.0")).await;
+    env.ready("web").await;
+    let kept = env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
     assert!(kept.is_object());
-    stage.delete("web").await;
+    env.delete("web").await;
 
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
-    let live = stage.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    let live = env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
     assert_eq!(live["metadata"]["uid"], kept["metadata"]["uid"]);
-    let events = stage.list("Event", "").await;
+    let events = env.list("Event", "").await;
     assert_eq!(events.iter().find(|it| it["reason"] == "PolicyNotEnforced"), None);
 }
 
 /// Gives the records the exemptions that 0.1.1 would have stored. The next operator signs them with a new key.
-async fn store_as_0_1_1(stage: &Stage, exemptions: &Value) {
-    for secret in stage.list("Secret", "owner=helm").await {
+async fn store_as_0_1_1(env: &OperatorEnv, exemptions: &Value) {
+    for secret in env.list("Secret", "owner=helm").await {
         let mut release = unpack(&secret);
         let files = release["chart"]["files"].as_array_mut().unwrap();
         let file = files.iter_mut().find(|it| it["name"] == "barbless-release.json").unwrap();
@@ -166,17 +165,17 @@ async fn store_as_0_1_1(stage: &Stage, exemptions: &Value) {
         identity["exemptions"] = exemptions.clone();
         file["data"] = STANDARD.encode(identity.to_string()).into();
         let path = format!("secrets/{}", secret["metadata"]["name"].as_str().unwrap());
-        stage.send("PATCH", "api/v1", &path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
+        env.send("PATCH", "api/v1", &path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
     }
-    stage.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+    env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_release_from_before_a_rule_upgrades_and_rolls_back_and_gains_nothing() {
-    let stage = Stage::new().await;
-    configure(&stage, json!({"enforcement": "audit"}));
+    let env = OperatorEnv::new().await;
+    configure(&env, json!({"enforcement": "audit"}));
     for name in ["first", "second", "third"] {
-        stage.send("POST", "apis/apps/v1", "statefulsets", &of_kind("StatefulSet", name)).await.unwrap();
+        env.send("POST", "apis/apps/v1", "statefulsets", &of_kind("StatefulSet", name)).await.unwrap();
     }
     let agent = |name| workload(name, json!({"hostPID": true}));
     for (version, scaled, agent) in [
@@ -186,35 +185,35 @@ async fn a_release_from_before_a_rule_upgrades_and_rolls_back_and_gains_nothing(
         ("4.0.0", "third", agent("agent")),
         ("5.0.0", "second", agent("another")),
     ] {
-        stage.publish(&package("shop", version, &[autoscaler("StatefulSet", scaled), agent]));
+        env.publish(&package("shop", version, &[autoscaler("StatefulSet", scaled), agent]));
     }
     let runs = async |version: &str| {
-        stage.change("web", json!({"packageVersion": version})).await;
-        stage.shows("web", "version", json!(version)).await;
-        stage.ready("web").await;
+        env.change("web", json!({"packageVersion": version})).await;
+        env.shows("web", "version", json!(version)).await;
+        env.ready("web").await;
     };
-    let operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
+    let operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
     runs("1.0.0").await;
     runs("2.0.0").await;
     operator.stop().await;
-    store_as_0_1_1(&stage, &json!({"package": "shop", "needs": ["pod:hostPID=true"]})).await;
-    for event in stage.list("Event", "").await {
+    store_as_0_1_1(&env, &json!({"package": "shop", "needs": ["pod:hostPID=true"]})).await;
+    for event in env.list("Event", "").await {
         let path = format!("events/{}", event["metadata"]["name"].as_str().unwrap());
-        stage.send("DELETE", "api/v1", &path, &json!({})).await.unwrap();
+        env.send("DELETE", "api/v1", &path, &json!({})).await.unwrap();
     }
 
-    configure(&stage, json!({"enforcement": "enforce"}));
-    let _operator = stage.operator(&[]).await;
+    configure(&env, json!({"enforcement": "enforce"}));
+    let _operator = env.operator(&[]).await;
     runs("3.0.0").await;
-    if !stage.api.has_faults() {
-        warns(&stage, "PolicyNotEnforced", "StatefulSet 'second'").await;
+    if !env.api.has_faults() {
+        warns(&env, "PolicyNotEnforced", "StatefulSet 'second'").await;
     }
     for (version, reason) in [("4.0.0", "NotGranted"), ("5.0.0", "PodSecurityNotGranted")] {
-        stage.change("web", json!({"packageVersion": version})).await;
-        stage.fails_with("web", reason).await;
+        env.change("web", json!({"packageVersion": version})).await;
+        env.fails_with("web", reason).await;
     }
     runs("3.0.0").await;
-    stage.cluster.annotate_application(&stage.id("web"), ROLLBACK_TO, Some("1")).await.unwrap();
-    stage.shows("web", "version", json!("1.0.0")).await;
+    env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("1")).await.unwrap();
+    env.shows("web", "version", json!("1.0.0")).await;
 }

@@ -4,7 +4,7 @@ use barbless_domain::grant::policy::PodSecurity;
 use barbless_domain::grant::policy::pod_security::forbidden;
 use serde_json::{Value, json};
 
-use crate::operator::{Stage, eventually};
+use crate::support::{OperatorEnv, eventually};
 
 const PODS: usize = 400;
 
@@ -90,10 +90,10 @@ fn generated_pods() -> Vec<Value> {
 
 #[tokio::test]
 async fn our_verdicts_are_those_of_the_api_server() {
-    let (stage, pods) = (Stage::new().await, generated_pods());
-    let namespace = format!("/api/v1/namespaces/{}", stage.api.namespace());
+    let (env, pods) = (OperatorEnv::new().await, generated_pods());
+    let namespace = format!("/api/v1/namespaces/{}", env.api.namespace());
     let create = async |pod: &Value| {
-        let created = stage.request("POST", &format!("{namespace}/pods?dryRun=All"), pod).await;
+        let created = env.request("POST", &format!("{namespace}/pods?dryRun=All"), pod).await;
         created.map(drop).map_err(|error| error.to_string())
     };
     for level in [PodSecurity::Baseline, PodSecurity::Restricted] {
@@ -101,11 +101,11 @@ async fn our_verdicts_are_those_of_the_api_server() {
         let denied = pods.iter().filter(|pod| is_denied(pod)).count();
         assert!((PODS / 5..PODS * 9 / 10).contains(&denied), "{level:?} denies {denied} Pods");
         // The development cluster has no Pod Security admission.
-        if !stage.api.is_real() {
+        if !env.api.is_real() {
             continue;
         }
         let labels = json!({"pod-security.kubernetes.io/enforce": level.as_str(), "pod-security.kubernetes.io/enforce-version": "v1.34"});
-        stage.request("PATCH", &namespace, &json!({"metadata": {"labels": labels}})).await.unwrap();
+        env.request("PATCH", &namespace, &json!({"metadata": {"labels": labels}})).await.unwrap();
         let violates = format!("{}:v1.34", level.as_str());
         let mut probe = restricted_pod(true);
         probe["spec"]["hostPID"] = json!(true);

@@ -6,7 +6,7 @@ use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::operator::{Stage, eventually, plain};
+use crate::support::{OperatorEnv, eventually, plain};
 
 /// A Deployment without Pods.
 pub(super) fn workload(name: &str, mut pod: Value) -> Value {
@@ -20,15 +20,15 @@ pub(super) fn shop(version: &str, object: &Value) -> PackageSource {
     plain("shop", version, "").with("templates/object.yaml", &object.to_string())
 }
 
-pub(super) fn configure(stage: &Stage, mut configuration: Value) {
+pub(super) fn configure(env: &OperatorEnv, mut configuration: Value) {
     configuration["kind"] = json!("OperatorConfiguration");
-    std::fs::write(stage.path("next.yaml"), configuration.to_string()).unwrap();
-    std::fs::rename(stage.path("next.yaml"), stage.path("config.yaml")).unwrap();
+    std::fs::write(env.path("next.yaml"), configuration.to_string()).unwrap();
+    std::fs::rename(env.path("next.yaml"), env.path("config.yaml")).unwrap();
 }
 
-pub(super) async fn warns(stage: &Stage, reason: &str, text: &str) {
+pub(super) async fn warns(env: &OperatorEnv, reason: &str, text: &str) {
     eventually(reason, async || {
-        let events = stage.list("Event", "").await;
+        let events = env.list("Event", "").await;
         let is_it = |it: &Value| it["reason"] == reason && it["message"].as_str().unwrap().contains(text);
         events.iter().any(is_it).then_some(()).ok_or_else(|| format!("{events:?}"))
     })
@@ -37,87 +37,87 @@ pub(super) async fn warns(stage: &Stage, reason: &str, text: &str) {
 
 #[tokio::test]
 async fn a_pod_beyond_baseline_needs_a_grant() {
-    let stage = Stage::new().await;
-    stage.publish(&shop("1.0.0", &workload("agent", json!({"hostPID": true}))));
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.fails_with("web", "PodSecurityNotGranted").await;
-    assert_eq!(stage.config_map("web-config").await, Value::Null);
-    configure(&stage, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
-    stage.ready("web").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&shop("1.0.0", &workload("agent", json!({"hostPID": true}))));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "PodSecurityNotGranted").await;
+    assert_eq!(env.config_map("web-config").await, Value::Null);
+    configure(&env, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
+    env.ready("web").await;
 }
 
 #[tokio::test]
 async fn a_foreign_secret_needs_consent_and_an_own_one_does_not() {
-    let stage = Stage::new().await;
-    configure(&stage, json!({"enforcement": "enforce"}));
+    let env = OperatorEnv::new().await;
+    configure(&env, json!({"enforcement": "enforce"}));
     let volumes = ["own", "theirs"].map(|name| json!({"name": name, "secret": {"secretName": name}}));
     let source = shop("1.0.0", &workload("web", json!({"volumes": volumes})));
-    stage.publish(&source.with("templates/own.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: own}}"));
-    stage.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "theirs"}})).await.unwrap();
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.fails_with("web", "NotGranted").await;
+    env.publish(&source.with("templates/own.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: own}}"));
+    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "theirs"}})).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "NotGranted").await;
     let consent = json!({"metadata": {"annotations": {USABLE_BY: "web"}}});
-    stage.send("PATCH", "api/v1", "secrets/theirs", &consent).await.unwrap();
-    stage.ready("web").await;
+    env.send("PATCH", "api/v1", "secrets/theirs", &consent).await.unwrap();
+    env.ready("web").await;
 }
 
 #[tokio::test]
 async fn a_shared_object_does_not_overwrite_a_foreign_one() {
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let metadata = json!({"name": "theirs", "annotations": {"werf.io/ownership": "anyone"}});
-    stage.publish(&shop(
+    env.publish(&shop(
         "1.0.0",
         &json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"b": "2"}}),
     ));
     let theirs = json!({"metadata": {"name": "theirs"}, "data": {"a": "1"}});
-    stage.send("POST", "api/v1", "configmaps", &theirs).await.unwrap();
-    let _operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.fails_with("web", "NotGranted").await;
-    assert_eq!(stage.config_map("theirs").await["data"], theirs["data"]);
+    env.send("POST", "api/v1", "configmaps", &theirs).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "NotGranted").await;
+    assert_eq!(env.config_map("theirs").await["data"], theirs["data"]);
     let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["theirs"]});
-    configure(&stage, json!({"grants": [{"packages": ["shop"], "permissions": [permission]}]}));
-    stage.ready("web").await;
-    assert_eq!(stage.config_map("theirs").await["data"], json!({"a": "1", "b": "2"}));
+    configure(&env, json!({"grants": [{"packages": ["shop"], "permissions": [permission]}]}));
+    env.ready("web").await;
+    assert_eq!(env.config_map("theirs").await["data"], json!({"a": "1", "b": "2"}));
 }
 
 #[tokio::test]
 async fn an_installed_release_upgrades_with_what_it_has_and_gains_nothing() {
-    let stage = Stage::new().await;
-    configure(&stage, json!({"enforcement": "audit"}));
+    let env = OperatorEnv::new().await;
+    configure(&env, json!({"enforcement": "audit"}));
     for (version, pod) in [("1.0.0", "hostPID"), ("2.0.0", "hostPID"), ("3.0.0", "hostNetwork")] {
-        stage.publish(&shop(version, &workload("agent", json!({pod: true}))));
+        env.publish(&shop(version, &workload("agent", json!({pod: true}))));
     }
-    let operator = stage.operator(&[]).await;
-    stage.install("web", "shop", json!({})).await;
-    stage.ready("web").await;
+    let operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
     operator.stop().await;
 
-    configure(&stage, json!({"enforcement": "enforce", "allowedPackages": [{"namespaces": ["*"], "packages": []}]}));
-    let _operator = stage.operator(&[]).await;
-    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    stage.shows("web", "version", json!("2.0.0")).await;
-    if !stage.api.has_faults() {
-        warns(&stage, "PolicyNotEnforced", "podSecurity: privileged").await;
+    configure(&env, json!({"enforcement": "enforce", "allowedPackages": [{"namespaces": ["*"], "packages": []}]}));
+    let _operator = env.operator(&[]).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", json!("2.0.0")).await;
+    if !env.api.has_faults() {
+        warns(&env, "PolicyNotEnforced", "podSecurity: privileged").await;
     }
-    stage.change("web", json!({"packageVersion": "3.0.0"})).await;
-    stage.fails_with("web", "PodSecurityNotGranted").await;
-    stage.install("second", "shop", json!({})).await;
-    stage.stalled("second", "PackageNotAllowed").await;
-    stage.delete("second").await;
+    env.change("web", json!({"packageVersion": "3.0.0"})).await;
+    env.fails_with("web", "PodSecurityNotGranted").await;
+    env.install("second", "shop", json!({})).await;
+    env.stalled("second", "PackageNotAllowed").await;
+    env.delete("second").await;
 }
 
 #[tokio::test]
 async fn a_cluster_wide_operator_refuses_applications_in_its_own_namespace() {
-    let stage = Stage::new().await;
-    configure(&stage, json!({"enforcement": "enforce"}));
-    stage.publish(&plain("shop", "1.0.0", ""));
-    let config = Config { watch_namespace: None, ..super::mistakes::config(&stage, &[]).unwrap() };
-    let operator = Box::pin(Operator::start(stage.api.client(), crate::world::sandbox(), config)).await.unwrap();
+    let env = OperatorEnv::new().await;
+    configure(&env, json!({"enforcement": "enforce"}));
+    env.publish(&plain("shop", "1.0.0", ""));
+    let config = Config { watch_namespace: None, ..super::mistakes::config(&env, &[]).unwrap() };
+    let operator = Box::pin(Operator::start(env.api.client(), crate::support::sandbox(), config)).await.unwrap();
     let _running = AbortOnDropHandle::new(tokio::spawn(operator.run(std::future::pending())));
-    stage.install("web", "shop", json!({})).await;
-    stage.fails_with("web", "NamespaceOfOperator").await;
-    stage.delete("web").await;
+    env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "NamespaceOfOperator").await;
+    env.delete("web").await;
 }

@@ -7,11 +7,10 @@ use axum::response::IntoResponse as _;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::operator::{Stage, condition, eventually, plain};
-use crate::target::envtest;
+use crate::support::{OperatorEnv, condition, envtest, eventually, plain};
 
 #[expect(dead_code, reason = "the benchmarks use the rest")]
-#[path = "../envtest/bare.rs"]
+#[path = "../support/envtest/bare.rs"]
 mod bare;
 
 const PASSWORD: &str =
@@ -26,141 +25,144 @@ fn stateful(annotations: &str) -> PackageSource {
     plain("shop", "1.0.0", "").with("templates/claim.yaml", &claim).with("templates/secret.yaml", PASSWORD)
 }
 
-async fn install(stage: &Stage) {
-    stage.install("web", "shop", json!({})).await;
+async fn install(env: &OperatorEnv) {
+    env.install("web", "shop", json!({})).await;
     let has_applied = |it: &Value| it["status"]["lastAppliedConfiguration"].is_object();
-    stage.until("web", "installed", |it| condition(it, "Installed").starts_with("True") && has_applied(it)).await;
+    env.wait_for_application("web", "installed", |it| {
+        condition(it, "Installed").starts_with("True") && has_applied(it)
+    })
+    .await;
 }
 
 /// The UID of the PVC, and the password.
-async fn data(stage: &Stage) -> (Value, Value) {
-    let claim = stage.object("v1", "PersistentVolumeClaim", "data").await;
+async fn data(env: &OperatorEnv) -> (Value, Value) {
+    let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
     assert!(claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null(), "{claim}");
-    (claim["metadata"]["uid"].clone(), stage.object("v1", "Secret", "db").await["data"]["password"].take())
+    (claim["metadata"]["uid"].clone(), env.object("v1", "Secret", "db").await["data"]["password"].take())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_orphaned_release_is_resumed_also_if_the_operator_missed_the_finalizer() {
-    let stage = Stage::new().await;
-    stage.publish(&stateful(""));
-    let operator = stage.operator(&[]).await;
-    install(&stage).await;
-    let before = data(&stage).await;
-    stage.change("web", json!({"deletionPolicy": "Orphan"})).await;
-    stage.delete("web").await;
-    assert_eq!(data(&stage).await, before);
-    install(&stage).await;
-    assert_eq!(data(&stage).await, before);
+    let env = OperatorEnv::new().await;
+    env.publish(&stateful(""));
+    let operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    env.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    env.delete("web").await;
+    assert_eq!(data(&env).await, before);
+    install(&env).await;
+    assert_eq!(data(&env).await, before);
 
     operator.stop().await;
     let orphan = json!({"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": "Orphan"});
-    stage.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &orphan).await.unwrap();
+    env.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &orphan).await.unwrap();
     eventually("the garbage collector to remove its finalizer", async || {
         let finalizers =
-            stage.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["finalizers"].take();
+            env.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["finalizers"].take();
         if finalizers == json!([barbless_cluster::FINALIZER]) { Ok(()) } else { Err(finalizers.to_string()) }
     })
     .await;
-    let _operator = stage.operator(&[]).await;
-    stage.until("web", "gone", Value::is_null).await;
-    assert_eq!(data(&stage).await, before);
+    let _operator = env.operator(&[]).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    assert_eq!(data(&env).await, before);
 
-    install(&stage).await;
-    stage.delete("web").await;
-    assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
-    assert_eq!(stage.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await, Value::Null);
+    install(&env).await;
+    env.delete("web").await;
+    assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
+    assert_eq!(env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await, Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_values_live_as_long_as_a_kept_claim() {
-    let stage = Stage::new().await;
-    stage.publish(&stateful("helm.sh/resource-policy: keep"));
-    let _operator = stage.operator(&[]).await;
-    install(&stage).await;
-    let before = data(&stage).await;
-    stage.delete("web").await;
-    assert_eq!(data(&stage).await, (before.0.clone(), Value::Null));
-    install(&stage).await;
-    assert_eq!(data(&stage).await, before);
+    let env = OperatorEnv::new().await;
+    env.publish(&stateful("helm.sh/resource-policy: keep"));
+    let _operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    env.delete("web").await;
+    assert_eq!(data(&env).await, (before.0.clone(), Value::Null));
+    install(&env).await;
+    assert_eq!(data(&env).await, before);
 
-    stage.delete("web").await;
-    stage.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+    env.delete("web").await;
+    env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
     eventually("the saved values to go with the PVC", async || {
-        let saved = stage.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
+        let saved = env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
         if saved.is_null() { Ok(()) } else { Err(saved["metadata"].to_string()) }
     })
     .await;
-    install(&stage).await;
-    assert_ne!(data(&stage).await.1, before.1);
+    install(&env).await;
+    assert_ne!(data(&env).await.1, before.1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kept_values_are_not_given_to_another_package() {
-    let stage = Stage::new().await;
-    stage.publish(&stateful("helm.sh/resource-policy: keep"));
-    stage.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
-    let _operator = stage.operator(&[]).await;
-    install(&stage).await;
-    let before = data(&stage).await;
-    stage.delete("web").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&stateful("helm.sh/resource-policy: keep"));
+    env.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let _operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    env.delete("web").await;
 
-    stage.install("web", "other", json!({})).await;
-    stage.fails_with("web", "ValuesOfAnotherPackage").await;
-    assert_eq!(stage.object("v1", "Secret", "db").await, Value::Null);
-    stage.delete("web").await;
-    install(&stage).await;
-    assert_eq!(data(&stage).await, before);
+    env.install("web", "other", json!({})).await;
+    env.fails_with("web", "ValuesOfAnotherPackage").await;
+    assert_eq!(env.object("v1", "Secret", "db").await, Value::Null);
+    env.delete("web").await;
+    install(&env).await;
+    assert_eq!(data(&env).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_application_that_never_resumed_a_kept_release_neither_gets_nor_deletes_it() {
-    let stage = Stage::new().await;
-    stage.publish(&stateful(""));
-    stage.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
-    let operator = stage.operator(&[]).await;
-    install(&stage).await;
-    let before = data(&stage).await;
-    stage.change("web", json!({"deletionPolicy": "Orphan"})).await;
-    stage.delete("web").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&stateful(""));
+    env.publish(&plain("other", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    env.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    env.delete("web").await;
 
     // Creation times have a resolution of one second.
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-    stage.install("web", "other", json!({})).await;
-    stage.fails_with("web", "ValuesOfAnotherPackage").await;
-    stage.change("web", json!({"deletionPolicy": "Delete"})).await;
-    stage.delete("web").await;
-    assert_eq!(data(&stage).await, before);
+    env.install("web", "other", json!({})).await;
+    env.fails_with("web", "ValuesOfAnotherPackage").await;
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    env.delete("web").await;
+    assert_eq!(data(&env).await, before);
 
     operator.stop().await;
-    stage.install("web", "shop", json!({})).await;
-    stage.change("web", json!({"packageVersion": "9.9.9"})).await;
-    let operator = stage.operator(&[]).await;
-    stage.until("web", "failing", |it| it["status"]["summary"]["state"] == "Failed").await;
-    stage.delete("web").await;
-    assert_eq!(data(&stage).await, before);
+    env.install("web", "shop", json!({})).await;
+    env.change("web", json!({"packageVersion": "9.9.9"})).await;
+    let operator = env.operator(&[]).await;
+    env.wait_for_application("web", "failing", |it| it["status"]["summary"]["state"] == "Failed").await;
+    env.delete("web").await;
+    assert_eq!(data(&env).await, before);
 
     operator.stop().await;
-    stage.publish(&plain("shop", "2.0.0", "").with("templates/secret.yaml", PASSWORD));
-    stage.install("web", "shop", json!({})).await;
-    stage.change("web", json!({"packageVersion": "2.0.0"})).await;
-    let _operator = stage.operator(&[]).await;
-    stage.until("web", "waiting for approval", |it| it["status"]["pendingDeletion"].is_object()).await;
-    stage.delete("web").await;
-    assert_eq!(data(&stage).await, before);
+    env.publish(&plain("shop", "2.0.0", "").with("templates/secret.yaml", PASSWORD));
+    env.install("web", "shop", json!({})).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let _operator = env.operator(&[]).await;
+    env.wait_for_application("web", "waiting for approval", |it| it["status"]["pendingDeletion"].is_object()).await;
+    env.delete("web").await;
+    assert_eq!(data(&env).await, before);
 
-    stage.install("web", "shop", json!({})).await;
-    stage.change("web", json!({"deletionPolicy": "Delete"})).await;
-    stage.until("web", "started", |it| !it["status"]["summary"].is_null()).await;
-    stage.delete("web").await;
-    assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
+    env.install("web", "shop", json!({})).await;
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    env.wait_for_application("web", "started", |it| !it["status"]["summary"].is_null()).await;
+    env.delete("web").await;
+    assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
 }
 
 /// RBAC forbids all requests for the marker, and a quota forbids only its creation.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
-    let stage = Stage::new().await;
-    stage.publish(&stateful(""));
-    stage.publish(&plain("stateless", "1.0.0", ""));
+    let env = OperatorEnv::new().await;
+    env.publish(&stateful(""));
+    env.publish(&plain("stateless", "1.0.0", ""));
     for forbids_reads in [true, false] {
         let forbid = move |request: Request, next: Next| async move {
             let is_marker = request.uri().path().contains("/controllerrevisions/");
@@ -170,27 +172,27 @@ async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
             }
             next.run(request).await
         };
-        let router = stage.api.seen_by_the_program(stage.api.router().layer(from_fn(forbid)));
-        let operator = stage.operator_on(router, &[]).await;
-        stage.install("cache", "stateless", json!({})).await;
-        stage.ready("cache").await;
-        stage.delete("cache").await;
+        let router = env.api.seen_by_the_program(env.api.router().layer(from_fn(forbid)));
+        let operator = env.operator_on(router, &[]).await;
+        env.install("cache", "stateless", json!({})).await;
+        env.ready("cache").await;
+        env.delete("cache").await;
 
-        install(&stage).await;
-        let before = data(&stage).await;
-        let uid = stage.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["uid"].take();
-        stage.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
+        install(&env).await;
+        let before = data(&env).await;
+        let uid = env.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["uid"].take();
+        env.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
         eventually("a warning that the deletion waits", async || {
-            let events = stage.list("Event", "").await;
+            let events = env.list("Event", "").await;
             let is_warning = |it: &Value| it["reason"] == "DeletionCheckFailed" && it["involvedObject"]["uid"] == uid;
             if events.iter().any(is_warning) { Ok(()) } else { Err(format!("{} other Events", events.len())) }
         })
         .await;
-        assert_eq!(data(&stage).await, before);
+        assert_eq!(data(&env).await, before);
 
-        stage.change("web", json!({"deletionPolicy": if forbids_reads { "Orphan" } else { "Delete" }})).await;
-        stage.until("web", "gone", Value::is_null).await;
-        assert_eq!(stage.object("v1", "PersistentVolumeClaim", "data").await.is_object(), forbids_reads);
+        env.change("web", json!({"deletionPolicy": if forbids_reads { "Orphan" } else { "Delete" }})).await;
+        env.wait_for_application("web", "gone", Value::is_null).await;
+        assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await.is_object(), forbids_reads);
         operator.stop().await;
     }
 }
@@ -199,43 +201,43 @@ async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
 async fn drift_correction_does_not_undo_a_rotation() {
     let template = r#"{{ $old := (lookup "v1" "Secret" .Release.Namespace "db").data }}
 {apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: {{ if $old }}{{ $old.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }} }}"#;
-    let stage = Stage::new().await;
+    let env = OperatorEnv::new().await;
     let permissions = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
-    stage.publish(&plain("shop", "1.0.0", permissions).with("templates/secret.yaml", template));
-    stage.install("web", "shop", json!({})).await;
-    stage.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
-    let _operator = stage.operator(&[]).await;
-    stage.ready("web").await;
-    stage.send("PATCH", "api/v1", "secrets/db", &json!({"data": {"password": "cm90YXRlZA=="}})).await.unwrap();
+    env.publish(&plain("shop", "1.0.0", permissions).with("templates/secret.yaml", template));
+    env.install("web", "shop", json!({})).await;
+    env.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
+    let _operator = env.operator(&[]).await;
+    env.ready("web").await;
+    env.send("PATCH", "api/v1", "secrets/db", &json!({"data": {"password": "cm90YXRlZA=="}})).await.unwrap();
     // The check that corrects this edit has seen the rotation too.
-    stage.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"word": "edited"}})).await.unwrap();
-    stage.shows("web", "word", json!("hello")).await;
-    stage.ready("web").await;
-    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], "cm90YXRlZA==");
+    env.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"word": "edited"}})).await.unwrap();
+    env.shows("web", "word", json!("hello")).await;
+    env.ready("web").await;
+    assert_eq!(env.object("v1", "Secret", "db").await["data"]["password"], "cm90YXRlZA==");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_of_helm_without_a_record_block_an_adoption() {
     use barbless_domain::request;
     const PASSWORD_OF_HELM: &str = "SGVsbUdlbmVyYXRlZDEyMw==";
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
-    let marks = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": stage.api.namespace()});
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
+    let marks = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": env.api.namespace()});
     let metadata = json!({"name": "db", "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": marks});
     let secret =
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"password": PASSWORD_OF_HELM}});
-    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
-    stage.install("web", "shop", json!({})).await;
-    stage.cluster.annotate_application(&stage.id("web"), request::TAKE_OVER, Some("true")).await.unwrap();
-    let _operator = stage.operator(&[]).await;
-    stage.fails_with("web", "AdoptionBlocked").await;
-    assert_eq!(stage.object("v1", "Secret", "db").await["data"]["password"], PASSWORD_OF_HELM);
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.install("web", "shop", json!({})).await;
+    env.cluster.annotate_application(&env.id("web"), request::TAKE_OVER, Some("true")).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.fails_with("web", "AdoptionBlocked").await;
+    assert_eq!(env.object("v1", "Secret", "db").await["data"]["password"], PASSWORD_OF_HELM);
 
     for annotation in [request::KEEP_SECRETS, request::TAKE_OVER_ALLOW_CHANGES] {
-        stage.cluster.annotate_application(&stage.id("web"), annotation, Some("true")).await.unwrap();
+        env.cluster.annotate_application(&env.id("web"), annotation, Some("true")).await.unwrap();
     }
-    stage.ready("web").await;
-    let adopted = stage.object("v1", "Secret", "db").await;
+    env.ready("web").await;
+    let adopted = env.object("v1", "Secret", "db").await;
     assert_eq!(adopted["metadata"]["labels"][barbless_domain::grant::INSTANCE_LABEL], "web");
     assert_eq!(adopted["data"]["password"], PASSWORD_OF_HELM);
 }
@@ -267,7 +269,7 @@ async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
             panic!("not the operator")
         };
         let config = Config::new(&arguments, "kube-system").unwrap();
-        let operator = Box::pin(Operator::start(plane.client(), crate::world::sandbox(), config)).await.unwrap();
+        let operator = Box::pin(Operator::start(plane.client(), crate::support::sandbox(), config)).await.unwrap();
         let stop = tokio_util::sync::CancellationToken::new();
         (stop.clone(), tokio_util::task::AbortOnDropHandle::new(tokio::spawn(operator.run(stop.cancelled_owned()))))
     };

@@ -5,7 +5,7 @@ use base64::prelude::*;
 use serde_json::{Value, json};
 
 use crate::operator::admission::{guard, unguard};
-use crate::operator::{Stage, condition, eventually, plain, witnessed};
+use crate::support::{OperatorEnv, condition, eventually, plain, witnessed};
 
 /// Merges ConfigMaps, each given as its target path and its text.
 fn merged(entries: &[(Option<&str>, &str)], inline: &Value) -> Result<Value, String> {
@@ -49,100 +49,98 @@ fn a_password_that_a_missing_space_made_a_key_is_refused() {
     assert!(error.contains("without a space") && !error.contains("hidden"), "{error}");
 }
 
-async fn create_secret(stage: &Stage, values: &str) {
+async fn create_secret(env: &OperatorEnv, values: &str) {
     let secret = json!({"metadata": {"name": "vault"}, "stringData": {"values.yaml": values}});
-    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
 }
 
-async fn frozen(stage: &Stage, reason: &str) {
-    stage.until("web", reason, |it| condition(it, "Frozen") == format!("True/{reason}")).await;
+async fn frozen(env: &OperatorEnv, reason: &str) {
+    env.wait_for_application("web", reason, |it| condition(it, "Frozen") == format!("True/{reason}")).await;
 }
 
 #[tokio::test]
 async fn sources_are_followed_and_an_unusable_one_freezes() {
-    let stage = Stage::new().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
-    stage.install("web", "shop", json!({})).await;
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    env.install("web", "shop", json!({})).await;
     let sources =
         json!([{"kind": "Secret", "name": "vault"}, {"kind": "ConfigMap", "name": "extra", "optional": true}]);
-    stage.change("web", json!({"settingsFrom": sources})).await;
-    let operator = stage.operator(&[]).await;
-    frozen(&stage, "SettingsSourceNotFound").await;
-    create_secret(&stage, "word: a").await;
-    stage.shows("web", "word", json!("a")).await;
-    stage.ready("web").await;
+    env.change("web", json!({"settingsFrom": sources})).await;
+    let operator = env.operator(&[]).await;
+    frozen(&env, "SettingsSourceNotFound").await;
+    create_secret(&env, "word: a").await;
+    env.shows("web", "word", json!("a")).await;
+    env.ready("web").await;
     let extra = json!({"metadata": {"name": "extra"}, "data": {"values.yaml": "failIn: public"}});
-    stage.send("POST", "api/v1", "configmaps", &extra).await.unwrap();
+    env.send("POST", "api/v1", "configmaps", &extra).await.unwrap();
     let applied = json!({"word": "(redacted)", "failIn": "public"});
-    stage.until("web", "updated", |it| it["status"]["lastAppliedConfiguration"] == applied).await;
+    env.wait_for_application("web", "updated", |it| it["status"]["lastAppliedConfiguration"] == applied).await;
 
     let store = async |text: &str| {
-        stage.send("PATCH", "api/v1", "secrets/vault", &json!({"stringData": {"values.yaml": text}})).await.unwrap()
+        env.send("PATCH", "api/v1", "secrets/vault", &json!({"stringData": {"values.yaml": text}})).await.unwrap()
     };
     store("").await;
-    frozen(&stage, "SettingsSourceEmpty").await;
+    frozen(&env, "SettingsSourceEmpty").await;
     operator.stop().await;
     store("[").await;
-    let operator = stage.operator(&[]).await;
-    frozen(&stage, "SettingsSourceInvalid").await;
+    let operator = env.operator(&[]).await;
+    frozen(&env, "SettingsSourceInvalid").await;
     store("word: b").await;
-    stage.shows("web", "word", json!("b")).await;
-    stage.ready("web").await;
-    let history = stage.cluster.release_history(&stage.id("web")).await.unwrap();
+    env.shows("web", "word", json!("b")).await;
+    env.ready("web").await;
+    let history = env.cluster.release_history(&env.id("web")).await.unwrap();
     assert!(history.iter().all(|it| it.settings["word"] != "hello"), "a revision has the default");
-    stage.change("web", json!({"settingsFrom": [{"kind": "Secret", "name": "sh.helm.release.v1.web.v1"}]})).await;
-    frozen(&stage, "SettingsSourceForbidden").await;
+    env.change("web", json!({"settingsFrom": [{"kind": "Secret", "name": "sh.helm.release.v1.web.v1"}]})).await;
+    frozen(&env, "SettingsSourceForbidden").await;
 
     // An operator that has never seen the source rolls back to its value.
     operator.stop().await;
-    stage.change("web", json!({"settingsFrom": null})).await;
-    let _operator = stage.operator(&[]).await;
-    stage.shows("web", "word", json!("hello")).await;
+    env.change("web", json!({"settingsFrom": null})).await;
+    let _operator = env.operator(&[]).await;
+    env.shows("web", "word", json!("hello")).await;
     let revision = history.last().unwrap().revision.to_string();
-    stage
-        .cluster
-        .annotate_application(&stage.id("web"), barbless_domain::request::ROLLBACK_TO, Some(&revision))
+    env.cluster
+        .annotate_application(&env.id("web"), barbless_domain::request::ROLLBACK_TO, Some(&revision))
         .await
         .unwrap();
-    stage.shows("web", "word", json!("b")).await;
-    stage
-        .until("web", "rolled back", |it| {
-            it["status"].to_string().contains("RolledBack") && it["status"]["lastAppliedConfiguration"] == applied
-        })
-        .await;
+    env.shows("web", "word", json!("b")).await;
+    env.wait_for_application("web", "rolled back", |it| {
+        it["status"].to_string().contains("RolledBack") && it["status"]["lastAppliedConfiguration"] == applied
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn a_deletion_without_its_source_uses_the_settings_of_the_release() {
-    let stage = Stage::new().await;
-    stage.publish(&witnessed("shop", "1.0.0", ""));
-    create_secret(&stage, "word: sourced").await;
+    let env = OperatorEnv::new().await;
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    create_secret(&env, "word: sourced").await;
     for (name, secret) in [("web", "vault"), ("never", "absent")] {
-        stage.install(name, "shop", json!({})).await;
-        stage.change(name, json!({"settingsFrom": [{"kind": "Secret", "name": secret}]})).await;
+        env.install(name, "shop", json!({})).await;
+        env.change(name, json!({"settingsFrom": [{"kind": "Secret", "name": secret}]})).await;
     }
-    let operator = stage.operator(&[]).await;
-    stage.ready("web").await;
-    stage.stalled("never", "SettingsSourceNotFound").await;
-    stage.delete("never").await;
-    stage.send("DELETE", "api/v1", "secrets/vault", &json!({})).await.unwrap();
-    frozen(&stage, "SettingsSourceNotFound").await;
+    let operator = env.operator(&[]).await;
+    env.ready("web").await;
+    env.stalled("never", "SettingsSourceNotFound").await;
+    env.delete("never").await;
+    env.send("DELETE", "api/v1", "secrets/vault", &json!({})).await.unwrap();
+    frozen(&env, "SettingsSourceNotFound").await;
     operator.stop().await;
-    let operator = stage.operator(&[]).await;
-    stage.delete("web").await;
-    assert!(stage.config_map("web-config").await.is_null());
-    let runs = operator.shared.services.runs.of(&stage.id("web").to_string());
+    let operator = env.operator(&[]).await;
+    env.delete("web").await;
+    assert!(env.config_map("web-config").await.is_null());
+    let runs = operator.shared.services.runs.of(&env.id("web").to_string());
     assert_eq!(runs.last().unwrap().input.settings, barbless_domain::values::digest(&json!({"word": "sourced"})));
 }
 
 /// Repeats a dry run of a patch by the user `tenant` until the answer has this text.
-async fn tenant_gets(stage: &Stage, spec: Value, expected: &str) -> String {
-    let path = format!("/apis/deckhouse.io/v1alpha1/namespaces/{}/applications/web?dryRun=All", stage.api.namespace());
+async fn tenant_gets(env: &OperatorEnv, spec: Value, expected: &str) -> String {
+    let path = format!("/apis/deckhouse.io/v1alpha1/namespaces/{}/applications/web?dryRun=All", env.api.namespace());
     eventually(expected, async || {
         let request = axum::http::Request::patch(&path)
             .header("content-type", "application/merge-patch+json")
             .header("impersonate-user", "tenant");
-        let answer = stage
+        let answer = env
             .api
             .client()
             .request::<Value>(request.body(json!({"spec": spec}).to_string().into_bytes()).unwrap())
@@ -157,11 +155,11 @@ async fn tenant_gets(stage: &Stage, spec: Value, expected: &str) -> String {
 async fn admission_requires_access_to_the_sources() {
     const RBAC: &str = "apis/rbac.authorization.k8s.io/v1";
     let config = barbless_devcluster::Config { rbac: true, ..Default::default() };
-    let stage = Stage::on(crate::target::Target::start(config).await).await;
+    let env = OperatorEnv::on(crate::support::TestCluster::start(config).await).await;
     let schema = "{type: object, required: [word], properties: {word: {type: string}, \
         password: {type: string, pattern: '^old', x-deckhouse-immutable: true}}}";
     for version in ["1.0.0", "2.0.0"] {
-        stage.publish(&plain("shop", version, "").with("openapi/settings.yaml", schema));
+        env.publish(&plain("shop", version, "").with("openapi/settings.yaml", schema));
     }
     let role = json!({"metadata": {"name": "tenant"}, "rules": [
         {"apiGroups": ["deckhouse.io"], "resources": ["applications"], "verbs": ["patch"]},
@@ -171,14 +169,14 @@ async fn admission_requires_access_to_the_sources() {
         "metadata": {"name": "tenant"}, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "tenant"},
         "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "tenant"}],
     });
-    stage.send("POST", RBAC, "roles", &role).await.unwrap();
-    stage.send("POST", RBAC, "rolebindings", &binding).await.unwrap();
+    env.send("POST", RBAC, "roles", &role).await.unwrap();
+    env.send("POST", RBAC, "rolebindings", &binding).await.unwrap();
     let from = |kind: &str, name: &str| json!({"settingsFrom": [{"kind": kind, "name": name}]});
-    create_secret(&stage, "word: sourced").await;
-    stage.install("web", "shop", json!({"password": "old-password"})).await;
-    stage.change("web", from("Secret", "vault")).await;
-    let _operator = guard(&stage).await;
-    stage.ready("web").await;
+    create_secret(&env, "word: sourced").await;
+    env.install("web", "shop", json!({"password": "old-password"})).await;
+    env.change("web", from("Secret", "vault")).await;
+    let _operator = guard(&env).await;
+    env.ready("web").await;
 
     for change in [
         from("Secret", "other"),
@@ -186,14 +184,14 @@ async fn admission_requires_access_to_the_sources() {
         json!({"packageVersion": "2.0.0"}),
         json!({"settings": {"word": "x"}}),
     ] {
-        tenant_gets(&stage, change, "spec.settingsFrom[0]: SettingsSourceForbidden").await;
+        tenant_gets(&env, change, "spec.settingsFrom[0]: SettingsSourceForbidden").await;
     }
-    tenant_gets(&stage, from("Secret", "sh.helm.release.v1.web.v1"), "release records").await;
+    tenant_gets(&env, from("Secret", "sh.helm.release.v1.web.v1"), "release records").await;
     let inline = |password| json!({"settingsFrom": null, "settings": {"word": "x", "password": password}});
     for change in [from("Secret", "own"), json!({"maintenance": "NoResourceReconciliation"}), inline("old-password")] {
-        tenant_gets(&stage, change, "admitted").await;
+        tenant_gets(&env, change, "admitted").await;
     }
-    let refusal = tenant_gets(&stage, inline("new-password"), "FieldImmutable").await;
+    let refusal = tenant_gets(&env, inline("new-password"), "FieldImmutable").await;
     assert!(!refusal.contains("-password"), "{refusal}");
-    unguard(&stage).await;
+    unguard(&env).await;
 }

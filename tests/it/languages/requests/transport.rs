@@ -2,7 +2,6 @@
 
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::{fs, thread};
 
@@ -11,7 +10,7 @@ use rustls::pki_types::PrivateKeyDer;
 use serde_json::{Value, json};
 
 use super::{package, write};
-use crate::cli::text;
+use crate::support::{barbless_command, text};
 
 /// The request lines and headers that a server has received, in lower case.
 type Heads = Arc<Mutex<Vec<String>>>;
@@ -76,7 +75,7 @@ fn https_uses_the_ca_and_the_proxy_of_the_grant_and_the_proxy_gets_only_checked_
     let run = |command: &[&str], grant: &Value, expected: &str| {
         let settings = json!({"action": "http", "method": "GET", "url": format!("https://{host}/version")});
         write(&package.join("dev.yaml"), json!({"settings": settings, "grant": grant}).to_string());
-        let output = Command::new(env!("CARGO_BIN_EXE_barbless"))
+        let output = barbless_command()
             .args(command)
             .arg(package)
             .env_clear()

@@ -18,14 +18,13 @@ use hyper_util::rt::TokioIo;
 use rcgen::{CertificateParams, CertifiedIssuer, DnType, KeyPair};
 use serde_json::{Value, json};
 
-use super::{SECURE, eventually, outcome};
-use crate::world::sandbox;
+use crate::support::{SECURE, async_barbless_command, eventually, outcome, sandbox};
 
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless";
 
 /// An operator in `default`, the applications `default/web` and `kube-public/other`, and the group `support`, which may
 /// inspect `default` and the namespace of modules.
-struct Site {
+struct InspectApiFixture {
     cluster: Cluster,
     /// An API on which everybody is an administrator: only the operator looks at credentials.
     api: SocketAddr,
@@ -82,7 +81,7 @@ fn certified(authority: &CertifiedIssuer<'_, KeyPair>, group: &str) -> Value {
     json!({"client-certificate-data": STANDARD.encode(certificate), "client-key-data": STANDARD.encode(key.serialize_pem())})
 }
 
-impl Site {
+impl InspectApiFixture {
     async fn new(flags: &[&str]) -> Self {
         let devcluster =
             DevCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await.unwrap();
@@ -147,7 +146,7 @@ impl Site {
         });
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, kubeconfig.to_string()).unwrap();
-        let mut program = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+        let mut program = async_barbless_command();
         let (exit, text) =
             outcome(program.env("KUBECONFIG", file.path()).env("BARBLESS_OPERATOR_NAMESPACE", "default"), line).await;
         assert!(exit == code && text.contains(part), "{line}: {exit} {text}");
@@ -163,15 +162,15 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn callers_see_what_their_roles_allow_and_no_more() {
-    let site = Site::new(&[]).await;
+    let fixture = InspectApiFixture::new(&[]).await;
     let ca = authority();
     let published = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "extension-apiserver-authentication"},
         "data": {"client-ca-file": ca.pem()},
     });
-    site.cluster.apply_object("test", "kube-system", &published).await.unwrap();
+    fixture.cluster.apply_object("test", "kube-system", &published).await.unwrap();
     let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
-    assert!(!site.check(&alice, "queue list", 0, "default.web").await.contains("kube-public"));
+    assert!(!fixture.check(&alice, "queue list", 0, "default.web").await.contains("kube-public"));
     for (user, line, code, part) in [
         (&json!({}), "dump", 6, "Unauthorized"),
         (&json!({"token": "guessed"}), "dump", 6, "Unauthorized"),
@@ -191,28 +190,29 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
         (&certified(&ca, "guests"), "dump", 6, "user \"carol\""),
         (&certified(&authority(), "system:masters"), "dump", 6, "Unauthorized"),
     ] {
-        site.check(user, line, code, part).await;
+        fixture.check(user, line, code, part).await;
     }
     for (token, status) in [("of-alice", 403), ("of-root", 500)] {
         let request = Request::get("/api/v1/namespaces/default/applications/web/approval");
         let request = request.header("authorization", format!("Bearer {token}")).body(Body::empty()).unwrap();
         assert_eq!(
-            https(site.leader, &site.bundle, request).await.status(),
+            https(fixture.leader, &fixture.bundle, request).await.status(),
             status,
             "only an approver may run the plan"
         );
     }
     let bare = Request::get("/api/v1/dump").body(Body::empty()).unwrap();
-    assert_eq!(https(site.leader, &site.bundle, bare).await.status(), 401);
+    assert_eq!(https(fixture.leader, &fixture.bundle, bare).await.status(), 401);
     for (command, view) in
         [("get", ""), ("status", "/status"), ("why", "/why"), ("tree", "/tree"), ("scheduler", "/scheduler")]
     {
         eventually("the same document from the command and the API", async || {
             let request = Request::get(format!("/api/v1/namespaces/default/applications/web{view}"));
             let request = request.header("authorization", "Bearer of-alice").body(Body::empty()).unwrap();
-            let body = axum::body::to_bytes(https(site.leader, &site.bundle, request).await.into_body(), 1 << 20).await;
+            let body =
+                axum::body::to_bytes(https(fixture.leader, &fixture.bundle, request).await.into_body(), 1 << 20).await;
             let served = format!("{:#}\n", serde_json::from_slice::<Value>(&body.unwrap()).unwrap());
-            let printed = site.check(&alice, &format!("{command} web -o json"), 0, "web").await;
+            let printed = fixture.check(&alice, &format!("{command} web -o json"), 0, "web").await;
             if served == printed { Ok(()) } else { Err(served + &printed) }
         })
         .await;
@@ -221,19 +221,19 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_asked() {
-    let site = Site::new(&[]).await;
+    let fixture = InspectApiFixture::new(&[]).await;
     let alice = json!({"token": "of-alice"});
     // Nothing but the proxy leads from this port to the leader.
-    site.advertise("", 1);
-    site.check(&alice, "queue list", 0, "default.web").await;
+    fixture.advertise("", 1);
+    fixture.check(&alice, "queue list", 0, "default.web").await;
     // No such Pod, and the port of a leader on this machine.
-    site.advertise("", site.leader.port());
-    site.check(&alice, "queue list", 0, "default.web").await;
-    let (_follower, address) = operator(&site.cluster, &[]).await;
-    site.check(&alice, &format!("queue list --operator-address {address}"), 1, "NotLeader").await;
-    let (_impostor, address) = operator(&site.cluster, &["--namespace=kube-public"]).await;
-    site.advertise(&address.to_string(), 1);
-    site.check(&alice, "queue list", 1, "OperatorNotVerified").await;
+    fixture.advertise("", fixture.leader.port());
+    fixture.check(&alice, "queue list", 0, "default.web").await;
+    let (_follower, address) = operator(&fixture.cluster, &[]).await;
+    fixture.check(&alice, &format!("queue list --operator-address {address}"), 1, "NotLeader").await;
+    let (_impostor, address) = operator(&fixture.cluster, &["--namespace=kube-public"]).await;
+    fixture.advertise(&address.to_string(), 1);
+    fixture.check(&alice, "queue list", 1, "OperatorNotVerified").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -243,10 +243,10 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
         ("modules/vault/values.yaml", "password: correct-horse"),
         ("modules/vault/templates/a.yaml", "{{ fail (print \"leaks \" .Values.password) }}"),
     ]);
-    let site = Site::new(&["--modules", folder.path().to_str().unwrap()]).await;
+    let fixture = InspectApiFixture::new(&["--modules", folder.path().to_str().unwrap()]).await;
     let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
     let both = eventually("the error in a parallel queue", async || {
-        let text = site.check(&root, "queue list -o wide", 0, "marketplace").await;
+        let text = fixture.check(&root, "queue list -o wide", 0, "marketplace").await;
         if text.lines().any(|line| line.contains("parallel_queue") && line.contains("leaks")) {
             Ok(text)
         } else {
@@ -256,10 +256,10 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
     .await;
     assert!(!both.contains("correct-horse"), "{both}");
     for (user, line) in [(&alice, "queue list"), (&alice, "dump -n default-modules"), (&root, "dump -A")] {
-        assert!(!site.check(user, line, 0, "").await.contains("vault"), "{line}");
+        assert!(!fixture.check(user, line, 0, "").await.contains("vault"), "{line}");
     }
-    site.check(&alice, "dump default-modules/vault", 5, "ApplicationNotFound").await;
-    site.check(&alice, "dump module/vault", 6, "cannot get modules/inspect at the cluster scope").await;
+    fixture.check(&alice, "dump default-modules/vault", 5, "ApplicationNotFound").await;
+    fixture.check(&alice, "dump module/vault", 6, "cannot get modules/inspect at the cluster scope").await;
     let (rbac, metadata) = ("rbac.authorization.k8s.io", json!({"name": "vault"}));
     let role = json!({
         "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": metadata,
@@ -271,11 +271,13 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
         "subjects": [{"apiGroup": rbac, "kind": "Group", "name": "support"}],
     });
     for object in [role, binding] {
-        site.cluster.apply_object("test", "", &object).await.unwrap();
+        fixture.cluster.apply_object("test", "", &object).await.unwrap();
     }
-    site.check(&alice, "dump module/vault", 0, "(redacted)").await;
-    site.check(&alice, "history module/vault --revision 1", 6, "list secrets in namespace \"default-modules\"").await;
+    fixture.check(&alice, "dump module/vault", 0, "(redacted)").await;
+    fixture
+        .check(&alice, "history module/vault --revision 1", 6, "list secrets in namespace \"default-modules\"")
+        .await;
     for line in ["dump module/vault --show-secrets", "dump module/global", "queue list module/"] {
-        site.check(&alice, line, 6, "Forbidden").await;
+        fixture.check(&alice, line, 6, "Forbidden").await;
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::world::root;
+use crate::support::root;
 
 const FILE: &str = "host/web/src/api/documents.ts";
 const REGENERATE: &str = "BARBLESS_UPDATE_DOCS=1 cargo test --workspace --test it typescript::";

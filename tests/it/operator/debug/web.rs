@@ -4,6 +4,7 @@ use barbless_devcluster::{Fault, Scope};
 use reqwest::{Method, RequestBuilder};
 
 use super::*;
+use crate::support::async_barbless_command;
 
 /// A running `barbless ui` or `barbless dev`.
 pub(crate) struct WebUi {
@@ -13,8 +14,8 @@ pub(crate) struct WebUi {
 }
 
 impl WebUi {
-    pub(crate) async fn start(desk: &Desk) -> Self {
-        Self::of(desk.program().arg("ui")).await
+    pub(crate) async fn start(cli: &TestCli) -> Self {
+        Self::of(cli.program().arg("ui")).await
     }
 
     /// Starts a command that prints the URL.
@@ -59,8 +60,8 @@ async fn send(request: RequestBuilder) -> (u16, Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_page_with_the_token_of_this_start_is_served() {
-    let desk = Desk::new().await;
-    let (ui, other) = (WebUi::start(&desk).await, WebUi::start(&desk).await);
+    let cli = TestCli::new().await;
+    let (ui, other) = (WebUi::start(&cli).await, WebUi::start(&cli).await);
     let session = || ui.request(Method::GET, "/api/ui/session");
     let trusted = || session().bearer_auth(&ui.token);
     let secrets = |path: &str| ui.request(Method::GET, path).bearer_auth(&ui.token);
@@ -83,28 +84,28 @@ async fn only_the_page_with_the_token_of_this_start_is_served() {
     let page = ui.request(Method::GET, "/").send().await.unwrap();
     assert!(page.headers()["content-security-policy"].to_str().unwrap().starts_with("default-src 'none'"));
     assert!(page.text().await.unwrap().contains("app.js"));
-    let (exit, text) = desk.run("ui --listen 0.0.0.0:0").await;
+    let (exit, text) = cli.run("ui --listen 0.0.0.0:0").await;
     assert!(exit == 2 && text.contains("not a loopback address"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_shows_its_limits_and_values_and_the_dump_who_set_them() {
-    let desk = Desk::new().await;
-    let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
+    let cli = TestCli::new().await;
+    let (env, namespace) = (&cli.env, cli.env.api.namespace());
     let schema = "{type: object, properties: {word: {type: string}}}";
     let manifest = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]";
     let mut source =
         plain("shop", "1.0.0", manifest).with("values.yaml", "internal: {}").with("openapi/settings.yaml", schema);
     source.insert("hooks/typical.wasm", component("tests/guests/typical.wasm")).unwrap();
-    stage.publish(&source);
+    env.publish(&source);
     let peer = json!({"metadata": {"name": "friend", "labels": {"peer": "true"}}, "data": {"a": "b"}});
-    stage.send("POST", "api/v1", "configmaps", &peer).await.unwrap();
-    let data = format!("--data-dir={}", stage.path("data").display());
-    let _operator = stage.operator_on(stage.api.router(), &[SECURE, &data]).await;
-    stage.install("web", "shop", json!({"word": "first"})).await;
-    stage.ready("web").await;
-    stage.change("web", json!({"settings": {"word": "second"}})).await;
-    let (ui, root) = (WebUi::start(&desk).await, format!("/api/v1/namespaces/{namespace}/applications/web"));
+    env.send("POST", "api/v1", "configmaps", &peer).await.unwrap();
+    let data = format!("--data-dir={}", env.path("data").display());
+    let _operator = env.operator_on(env.api.router(), &[SECURE, &data]).await;
+    env.install("web", "shop", json!({"word": "first"})).await;
+    env.ready("web").await;
+    env.change("web", json!({"settings": {"word": "second"}})).await;
+    let (ui, root) = (WebUi::start(&cli).await, format!("/api/v1/namespaces/{namespace}/applications/web"));
 
     let dump = ui.get(&format!("{root}/dump"), r#""word":"second"}"#).await["items"][0].take();
     assert!(dump["steps"].as_array().unwrap().iter().any(|it| it["what"] == "render templates"), "{}", dump["steps"]);
@@ -140,7 +141,7 @@ async fn commands_reach_dev_through_its_kubeconfig() {
         std::fs::write(package.join(path), bytes).unwrap();
     }
     let program = || {
-        let mut program = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+        let mut program = async_barbless_command();
         program.env("KUBECONFIG", &kubeconfig).env("TMPDIR", folder.path());
         program
     };
@@ -159,14 +160,14 @@ async fn commands_reach_dev_through_its_kubeconfig() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_read_never_shows_an_object_with_less_redacted() {
-    let desk = Desk::new().await;
-    let (stage, namespace) = (&desk.stage, desk.stage.api.namespace());
-    stage.install("web", "shop", json!({})).await;
+    let cli = TestCli::new().await;
+    let (env, namespace) = (&cli.env, cli.env.api.namespace());
+    env.install("web", "shop", json!({})).await;
     let secret = json!({"metadata": {"name": "db"}, "stringData": {"key": "made-up-password"}});
-    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
     let config = json!({"metadata": {"name": "config"}, "data": {"url": "db://app:made-up-password@db"}});
-    stage.send("POST", "api/v1", "configmaps", &config).await.unwrap();
-    let ui = WebUi::start(&desk).await;
+    env.send("POST", "api/v1", "configmaps", &config).await.unwrap();
+    let ui = WebUi::start(&cli).await;
     let path = format!(
         "/api/ui/object?application={namespace}/web&version=v1&kind=ConfigMap&namespace={namespace}&name=config"
     );
@@ -174,7 +175,7 @@ async fn a_failed_read_never_shows_an_object_with_less_redacted() {
 
     // The Application, the records, the Secrets and the object. The client does not retry this status.
     for passed in 0..4 {
-        stage.api.inject(Fault { passed, ..Fault::refuse(Scope::All, 400, 1) });
+        env.api.inject(Fault { passed, ..Fault::refuse(Scope::All, 400, 1) });
         let (status, document) = send(ui.request(Method::GET, &path).bearer_auth(&ui.token)).await;
         assert!(status != 200 && !document.to_string().contains("made-up"), "request {passed}: {document}");
     }

@@ -3,8 +3,8 @@
 use axum::response::IntoResponse as _;
 
 use super::*;
-use crate::chart_server::{ChartServer, LOGIN, archive, entry, index};
 use crate::charts::standalone::run;
+use crate::support::chart_server::{ChartServer, LOGIN, archive, entry, index};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_writes_the_repository_the_approval_and_the_application() {
@@ -16,57 +16,57 @@ async fn one_command_writes_the_repository_the_approval_and_the_application() {
         entry(version, &file, &archive)
     });
     server.put("/index.yaml", index(&entries));
-    let stage = Stage::new().await;
-    let namespace = stage.api.namespace();
-    stage.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true}]));
-    let (_server, _scanner) = (stage.serve(stage.api.router()).await, scanner(&stage).await);
-    let operator = stage.operator(&[]).await;
+    let env = OperatorEnv::new().await;
+    let namespace = env.api.namespace();
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true}]));
+    let (_server, _scanner) = (env.serve(env.api.router()).await, scanner(&env).await);
+    let operator = env.operator(&[]).await;
     operator.leads().await;
     let chart = format!(
         "a web --repo http://{} --username user --password secret --operator-namespace {namespace}",
         server.host
     );
 
-    let printed = run(&stage, &format!("install {chart} --version 1.0.0 --set role=true -o yaml"), 0).await;
+    let printed = run(&env, &format!("install {chart} --version 1.0.0 --set role=true -o yaml"), 0).await;
     let kinds = Vec::from_iter(printed.lines().filter_map(|it| it.strip_prefix("kind: ")));
     assert_eq!(kinds, ["PackageRepository", "ApplicationApproval", "Application"], "{printed}");
     assert!(printed.contains("ClusterRole") && !printed.contains(": secret"), "{printed}");
     assert!(printed.contains("packages.deckhouse.io/await-package"), "{printed}");
-    run(&stage, &format!("install {chart} --version 1.0.0"), 2).await;
-    assert_eq!(stage.object(API, "Application", "a").await, Value::Null);
+    run(&env, &format!("install {chart} --version 1.0.0"), 2).await;
+    assert_eq!(env.object(API, "Application", "a").await, Value::Null);
 
-    run(&stage, &format!("install {chart} --version 1.0.0 --yes"), 0).await;
-    assert_eq!(stage.config_map("a-config").await["data"], json!({"version": "1.0.0", "word": "hello"}));
-    let upgraded = run(&stage, &format!("upgrade {chart} --set role=true --yes"), 0).await;
+    run(&env, &format!("install {chart} --version 1.0.0 --yes"), 0).await;
+    assert_eq!(env.config_map("a-config").await["data"], json!({"version": "1.0.0", "word": "hello"}));
+    let upgraded = run(&env, &format!("upgrade {chart} --set role=true --yes"), 0).await;
     assert!(upgraded.contains("ClusterRoles") && upgraded.contains("deployed as revision 2"), "{upgraded}");
-    assert_eq!(stage.config_map("a-config").await["data"], json!({"version": "2.0.0", "word": "newer"}));
-    let application = stage.object(API, "Application", "a").await;
+    assert_eq!(env.config_map("a-config").await["data"], json!({"version": "2.0.0", "word": "newer"}));
+    let application = env.object(API, "Application", "a").await;
     let name = application["spec"]["packageRepositoryName"].as_str().unwrap();
-    let repository = stage.cluster.catalogue_object(Kind::Repository, name).await.unwrap().unwrap();
+    let repository = env.cluster.catalogue_object(Kind::Repository, name).await.unwrap().unwrap();
     assert_eq!(repository["spec"]["charts"], json!([{"name": "web", "versions": "1.0.0 || 2.0.0"}]));
     assert_eq!(repository["spec"]["registry"]["password"], Value::Null);
-    let printed = run(&stage, &format!("upgrade {chart} -o yaml"), 0).await;
+    let printed = run(&env, &format!("upgrade {chart} -o yaml"), 0).await;
     assert!(printed.contains("1.0.0 || 2.0.0"), "{printed}");
 
     // `kubectl delete -f` on the printed objects deletes the approval first.
-    let approvals = stage.request("GET", &format!("/apis/{API}/applicationapprovals"), &json!({})).await.unwrap();
+    let approvals = env.request("GET", &format!("/apis/{API}/applicationapprovals"), &json!({})).await.unwrap();
     let ours = approvals["items"].as_array().unwrap().iter().filter(|it| it["spec"]["packageRepositoryName"] == name);
     for approval in ours.map(|it| it["metadata"]["name"].as_str().unwrap()) {
-        stage.request("DELETE", &format!("/apis/{API}/applicationapprovals/{approval}"), &json!({})).await.unwrap();
+        env.request("DELETE", &format!("/apis/{API}/applicationapprovals/{approval}"), &json!({})).await.unwrap();
     }
     operator.stop().await;
-    stage.request("DELETE", &format!("/apis/{API}/namespaces/{namespace}/applications/a"), &json!({})).await.unwrap();
-    let operator = stage.operator(&[]).await;
-    stage.until("a", "gone", Value::is_null).await;
-    assert_eq!(stage.config_map("a-config").await, Value::Null);
+    env.request("DELETE", &format!("/apis/{API}/namespaces/{namespace}/applications/a"), &json!({})).await.unwrap();
+    let operator = env.operator(&[]).await;
+    env.wait_for_application("a", "gone", Value::is_null).await;
+    assert_eq!(env.config_map("a-config").await, Value::Null);
 
-    run(&stage, &format!("install {chart} --version 2.0.0 --yes"), 0).await;
-    run(&stage, &format!("uninstall a --yes --operator-namespace {namespace}"), 0).await;
+    run(&env, &format!("install {chart} --version 2.0.0 --yes"), 0).await;
+    run(&env, &format!("uninstall a --yes --operator-namespace {namespace}"), 0).await;
     assert_eq!(
-        (stage.object(API, "Application", "a").await, stage.config_map("a-config").await),
+        (env.object(API, "Application", "a").await, env.config_map("a-config").await),
         (Value::Null, Value::Null)
     );
-    stage.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
-    until(&stage, Kind::Repository, name, Value::is_null).await;
+    env.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
     operator.stop().await;
 }

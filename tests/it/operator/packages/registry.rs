@@ -6,7 +6,7 @@ use std::process::Stdio;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::operator::eventually;
+use crate::support::{async_barbless_command, eventually};
 
 /// Passwords of the user `test`, with their bcrypt hashes.
 const PASSWORDS: [(&str, &str); 2] = [
@@ -76,7 +76,7 @@ impl Registry {
 
     /// Runs `barbless package` in the folder of the registry, for which `ROOT` stands. Gives its output or its error.
     pub(super) async fn command(&self, line: &str) -> Result<String, String> {
-        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_barbless"));
+        let mut command = async_barbless_command();
         command.arg("package").args(line.replace("ROOT", &format!("{}/packages", self.host)).split_whitespace());
         command.current_dir(self.path("")).env("DOCKER_CONFIG", self.path("")).env("NO_PROXY", "127.0.0.1");
         let output = command.stdin(Stdio::null()).output().await.unwrap();

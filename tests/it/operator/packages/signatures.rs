@@ -56,8 +56,8 @@ async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_
     else {
         return;
     };
-    let stage = Stage::new().await;
-    let (name, all) = (&format!("s-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let env = OperatorEnv::new().await;
+    let (name, all) = (&format!("s-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
     for major in 1..=4 {
         registry.push(&shop(name, &format!("{major}.0.0"), &major.to_string()), "").await;
     }
@@ -66,41 +66,42 @@ async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_
     }
     let scanned = async |major: u32, outcome: &str| {
         let version = format!("{name}-{name}-v{major}.0.0");
-        until(&stage, Kind::Version, &version, |it| condition(it, "Verified") == outcome).await
+        wait_for_catalog_object(&env, Kind::Version, &version, |it| condition(it, "Verified") == outcome).await
     };
     let verify = async |verify: Value| {
-        stage.request("PATCH", &format!("{all}/{name}"), &json!({"spec": {"verify": verify}})).await.unwrap();
+        env.request("PATCH", &format!("{all}/{name}"), &json!({"spec": {"verify": verify}})).await.unwrap();
     };
-    let shows = async |outcome: &str| stage.until("a", outcome, |it| condition(it, "Verified") == outcome).await;
-    let _scanner = scanner(&stage).await;
+    let shows =
+        async |outcome: &str| env.wait_for_application("a", outcome, |it| condition(it, "Verified") == outcome).await;
+    let _scanner = scanner(&env).await;
     let spec = json!({"registry": registry.spec(), "verify": {"publicKeys": [ours]}});
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
-    stage.request("POST", &all, &repository).await.unwrap();
+    env.request("POST", &all, &repository).await.unwrap();
     scanned(1, "True/Succeeded").await;
     scanned(2, "True/Succeeded").await;
     for (major, outcome) in [(3, "False/SignatureInvalid"), (4, "False/SignatureMissing")] {
         assert_eq!(scanned(major, outcome).await["status"]["packageMetadata"], Value::Null, "it was not unpacked");
     }
 
-    std::fs::create_dir(stage.path("data")).unwrap();
-    let operator = stage.operator(&[&format!("--data-dir={}", stage.path("data").display())]).await;
+    std::fs::create_dir(env.path("data")).unwrap();
+    let operator = env.operator(&[&format!("--data-dir={}", env.path("data").display())]).await;
     let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
-    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
-    stage.ready("a").await;
+    env.cluster.put_application(&env.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    env.ready("a").await;
     for (version, outcome) in [("v4.0.0", "False/SignatureMissing"), ("v3.0.0", "False/SignatureInvalid")] {
-        stage.change("a", json!({"packageVersion": version})).await;
+        env.change("a", json!({"packageVersion": version})).await;
         shows(outcome).await;
-        assert_eq!(stage.config_map("a-config").await["data"]["word"], "1");
+        assert_eq!(env.config_map("a-config").await["data"]["word"], "1");
     }
-    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
-    stage.shows("a", "word", json!("2")).await;
-    assert_eq!(condition(&stage.ready("a").await, "Verified"), "True/Succeeded");
+    env.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    env.shows("a", "word", json!("2")).await;
+    assert_eq!(condition(&env.ready("a").await, "Verified"), "True/Succeeded");
 
     // Removing a key revokes what is cached and running, and deletes nothing.
     verify(json!({"publicKeys": [theirs]})).await;
     shows("False/SignatureInvalid").await;
     scanned(2, "False/SignatureInvalid").await;
-    assert_eq!(stage.config_map("a-config").await["data"]["word"], "2");
+    assert_eq!(env.config_map("a-config").await["data"]["word"], "2");
     verify(Value::Null).await;
     shows("").await;
     scanned(2, "").await;
@@ -108,12 +109,12 @@ async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_
     shows("True/Succeeded").await;
 
     registry.process.kill().await.unwrap();
-    let restarted = Catalogue::new(stage.cluster.clone(), Vec::new(), Some(stage.path("data/bundles")));
+    let restarted = Catalogue::new(env.cluster.clone(), Vec::new(), Some(env.path("data/bundles")));
     assert_eq!(restarted.bundles(Some(name), name).fetch("2.0.0").await, Ok(shop(name, "2.0.0", "2")));
-    stage.delete("a").await;
+    env.delete("a").await;
     operator.stop().await;
-    stage.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
-    until(&stage, Kind::Repository, name, Value::is_null).await;
+    env.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -122,48 +123,50 @@ async fn a_rollback_to_a_version_that_only_a_removed_key_signed_is_refused() {
     let (Some(old), Some(new)) = (registry.generate_key("old").await, registry.generate_key("new").await) else {
         return;
     };
-    let stage = Stage::new().await;
-    let (name, all) = (&format!("k-{}", stage.api.namespace()), format!("/apis/{API}/packagerepositories"));
-    let (id, path) = (stage.id("a"), format!("{all}/{name}"));
+    let env = OperatorEnv::new().await;
+    let (name, all) = (&format!("k-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let (id, path) = (env.id("a"), format!("{all}/{name}"));
     for (version, key) in [("1.0.0", "old"), ("2.0.0", "new")] {
         registry.push(&plain(name, version, ""), "").await;
         registry.sign(key, FORMATS[1], &format!("ROOT/{name}:v{version}")).await;
     }
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let spec = json!({"registry": registry.spec(), "verify": {"publicKeys": [old, new]}});
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
-    stage.request("POST", &all, &repository).await.unwrap();
-    let operator = stage.operator(&[]).await;
+    env.request("POST", &all, &repository).await.unwrap();
+    let operator = env.operator(&[]).await;
     let spec = json!({"packageRepositoryName": name, "packageName": name, "packageVersion": "v1.0.0"});
-    stage.cluster.put_application(&id, &serde_json::from_value(spec).unwrap()).await.unwrap();
-    runs(&stage, "1.0.0").await;
-    let revision = async || stage.cluster.latest_release(&id).await.unwrap().unwrap().revision;
+    env.cluster.put_application(&id, &serde_json::from_value(spec).unwrap()).await.unwrap();
+    runs(&env, "1.0.0").await;
+    let revision = async || env.cluster.latest_release(&id).await.unwrap().unwrap().revision;
     let first = revision().await.to_string();
-    stage.change("a", json!({"packageVersion": "v2.0.0"})).await;
-    runs(&stage, "2.0.0").await;
-    let before = (revision().await, stage.config_map("a-config").await);
+    env.change("a", json!({"packageVersion": "v2.0.0"})).await;
+    runs(&env, "2.0.0").await;
+    let before = (revision().await, env.config_map("a-config").await);
     let assert_refused = async || {
-        stage.until("a", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "SignatureInvalid").await;
-        stage.cluster.annotate_application(&id, ROLLBACK_TO, None).await.unwrap();
-        stage.until("a", "without a request", |it| it["status"]["blockedBy"]["rollback"].is_null()).await;
-        stage.ready("a").await;
-        assert_eq!((revision().await, stage.config_map("a-config").await), before);
+        env.wait_for_application("a", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "SignatureInvalid")
+            .await;
+        env.cluster.annotate_application(&id, ROLLBACK_TO, None).await.unwrap();
+        env.wait_for_application("a", "without a request", |it| it["status"]["blockedBy"]["rollback"].is_null()).await;
+        env.ready("a").await;
+        assert_eq!((revision().await, env.config_map("a-config").await), before);
     };
 
-    stage.request("PATCH", &path, &json!({"spec": {"verify": {"publicKeys": [new]}}})).await.unwrap();
+    env.request("PATCH", &path, &json!({"spec": {"verify": {"publicKeys": [new]}}})).await.unwrap();
     let revoked = format!("{name}-{name}-v1.0.0");
-    until(&stage, Kind::Version, &revoked, |it| condition(it, "Verified") == "False/SignatureInvalid").await;
-    stage.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Version, &revoked, |it| condition(it, "Verified") == "False/SignatureInvalid")
+        .await;
+    env.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
     assert_refused().await;
 
     // A new process finds the request before it has loaded a package.
     operator.stop().await;
-    stage.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
-    let operator = stage.operator(&[]).await;
+    env.cluster.annotate_application(&id, ROLLBACK_TO, Some(&first)).await.unwrap();
+    let operator = env.operator(&[]).await;
     assert_refused().await;
 
-    stage.delete("a").await;
+    env.delete("a").await;
     operator.stop().await;
-    stage.request("DELETE", &path, &json!({})).await.unwrap();
-    until(&stage, Kind::Repository, name, Value::is_null).await;
+    env.request("DELETE", &path, &json!({})).await.unwrap();
+    wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
 }

@@ -3,31 +3,31 @@
 use axum::response::IntoResponse as _;
 
 use super::*;
-use crate::chart_server::{ChartServer, LOGIN, archive, entry, index};
+use crate::support::chart_server::{ChartServer, LOGIN, archive, entry, index};
 
-pub(super) async fn add_repository(stage: &Stage, name: &str, spec: Value) {
+pub(super) async fn add_repository(env: &OperatorEnv, name: &str, spec: Value) {
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
-    stage.request("POST", &format!("/apis/{API}/packagerepositories"), &repository).await.unwrap();
+    env.request("POST", &format!("/apis/{API}/packagerepositories"), &repository).await.unwrap();
 }
 
-async fn install(stage: &Stage, name: &str, package: &str, update: Value) {
+async fn install(env: &OperatorEnv, name: &str, package: &str, update: Value) {
     let spec =
         json!({"packageRepositoryName": name, "packageName": package, "packageVersion": "1.0.0", "update": update});
-    stage.cluster.put_application(&stage.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
+    env.cluster.put_application(&env.id("a"), &serde_json::from_value(spec).unwrap()).await.unwrap();
 }
 
-async fn scan_again(stage: &Stage, name: &str) {
+async fn scan_again(env: &OperatorEnv, name: &str) {
     let patch = json!({"metadata": {"annotations": {SCAN_ANNOTATION: "again"}}});
-    stage.request("PATCH", &format!("/apis/{API}/packagerepositories/{name}"), &patch).await.unwrap();
+    env.request("PATCH", &format!("/apis/{API}/packagerepositories/{name}"), &patch).await.unwrap();
 }
 
-async fn remove_all(stage: &Stage, name: &str) {
-    stage.delete("a").await;
-    stage.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
-    until(stage, Kind::Repository, name, Value::is_null).await;
+async fn remove_all(env: &OperatorEnv, name: &str) {
+    env.delete("a").await;
+    env.request("DELETE", &format!("/apis/{API}/packagerepositories/{name}"), &json!({})).await.unwrap();
+    wait_for_catalog_object(env, Kind::Repository, name, Value::is_null).await;
     // Otherwise chance decides whether their deletion is part of the test, which the fault pass compares.
     eventually("the deletion of its versions", async || {
-        let all = stage.request("GET", &format!("/apis/{API}/applicationpackageversions"), &json!({})).await.unwrap();
+        let all = env.request("GET", &format!("/apis/{API}/applicationpackageversions"), &json!({})).await.unwrap();
         let mut names = all["items"].as_array().unwrap().iter().map(|it| it["metadata"]["name"].as_str().unwrap());
         names.find(|it| it.starts_with(&format!("{name}-"))).map_or(Ok(()), |it| Err(it.to_owned()))
     })
@@ -37,39 +37,42 @@ async fn remove_all(stage: &Stage, name: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_channel_is_followed_with_credentials_from_a_secret_that_rotates() {
     let Some(registry) = Registry::start().await else { return };
-    let stage = Stage::new().await;
-    let name = &format!("s-{}", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    let name = &format!("s-{}", env.api.namespace());
     registry.push(&plain(name, "1.0.0", ""), "--channel stable").await;
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let inline = registry.spec();
     add_repository(
-        &stage,
+        &env,
         name,
         json!({"registry": {"repo": inline["repo"], "ca": inline["ca"], "secretRef": {"name": "pull"}}}),
     )
     .await;
-    until(&stage, Kind::Repository, name, |it| it["status"].to_string().contains("'pull' does not exist")).await;
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| {
+        it["status"].to_string().contains("'pull' does not exist")
+    })
+    .await;
     let store_credentials = async || {
         let config = BASE64_STANDARD.encode(std::fs::read(registry.path("config.json")).unwrap());
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "pull"}, "data": {".dockerconfigjson": config}});
-        stage.cluster.apply_object("test", stage.api.namespace(), &secret).await.unwrap();
+        env.cluster.apply_object("test", env.api.namespace(), &secret).await.unwrap();
     };
     store_credentials().await;
-    until(&stage, Kind::Repository, name, |it| it["status"]["packagesCount"] == 1).await;
-    let operator = stage.operator(&[]).await;
-    install(&stage, name, name, json!({"channel": "Stable", "mode": "Auto"})).await;
-    stage.ready("a").await;
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| it["status"]["packagesCount"] == 1).await;
+    let operator = env.operator(&[]).await;
+    install(&env, name, name, json!({"channel": "Stable", "mode": "Auto"})).await;
+    env.ready("a").await;
 
     registry.require_password(1);
     registry.push(&plain(name, "1.1.0", ""), "--channel stable").await;
     registry.push(&plain(name, "1.2.0", ""), "--channel alpha").await;
-    scan_again(&stage, name).await;
-    until(&stage, Kind::Repository, name, |it| it["status"].to_string().contains("401")).await;
+    scan_again(&env, name).await;
+    wait_for_catalog_object(&env, Kind::Repository, name, |it| it["status"].to_string().contains("401")).await;
     store_credentials().await;
-    stage.shows("a", "version", json!("1.1.0")).await;
-    stage.until("a", "up to date", |it| it["status"]["update"]["reason"] == "UpToDate").await;
-    assert_eq!(stage.config_map("a-config").await["data"]["version"], "1.1.0");
-    remove_all(&stage, name).await;
+    env.shows("a", "version", json!("1.1.0")).await;
+    env.wait_for_application("a", "up to date", |it| it["status"]["update"]["reason"] == "UpToDate").await;
+    assert_eq!(env.config_map("a-config").await["data"]["version"], "1.1.0");
+    remove_all(&env, name).await;
     operator.stop().await;
 }
 
@@ -90,19 +93,19 @@ async fn charts_that_helm_has_pushed_are_installed_and_updated() {
             .await
     };
     let Some(()) = push("1.0.0").await else { return };
-    let stage = Stage::new().await;
-    let name = &format!("h-{}", stage.api.namespace());
-    let _scanner = scanner(&stage).await;
-    add_repository(&stage, name, json!({"registry": registry.spec(), "charts": [{"name": "web"}]})).await;
-    let operator = stage.operator(&[]).await;
-    install(&stage, name, "web", json!({"versions": "~1.0"})).await;
-    stage.shows("a", "word", json!("hello")).await;
-    stage.ready("a").await;
+    let env = OperatorEnv::new().await;
+    let name = &format!("h-{}", env.api.namespace());
+    let _scanner = scanner(&env).await;
+    add_repository(&env, name, json!({"registry": registry.spec(), "charts": [{"name": "web"}]})).await;
+    let operator = env.operator(&[]).await;
+    install(&env, name, "web", json!({"versions": "~1.0"})).await;
+    env.shows("a", "word", json!("hello")).await;
+    env.ready("a").await;
     push("1.0.1+build.7").await.unwrap();
-    scan_again(&stage, name).await;
-    stage.shows("a", "version", json!("1.0.1+build.7")).await;
-    stage.ready("a").await;
-    remove_all(&stage, name).await;
+    scan_again(&env, name).await;
+    env.shows("a", "version", json!("1.0.1+build.7")).await;
+    env.ready("a").await;
+    remove_all(&env, name).await;
     operator.stop().await;
 }
 
@@ -119,35 +122,38 @@ async fn a_chart_repository_is_scanned_pinned_followed_and_never_verified() {
         server.put("/index.yaml", index(&Vec::from_iter(entries)));
     };
     publish(&[("0.9.0", "old"), ("1.0.0", "hello")]);
-    let stage = Stage::new().await;
-    let name = &format!("i-{}", stage.api.namespace());
+    let env = OperatorEnv::new().await;
+    let name = &format!("i-{}", env.api.namespace());
     let path = format!("/apis/{API}/packagerepositories/{name}");
-    let edit = async |spec: Value| stage.request("PATCH", &path, &json!({"spec": spec})).await.unwrap();
+    let edit = async |spec: Value| env.request("PATCH", &path, &json!({"spec": spec})).await.unwrap();
     let scanned = async |outcome: &str| {
-        until(&stage, Kind::Repository, name, |it| condition(it, "LastOperationScanFinished") == outcome).await
+        wait_for_catalog_object(&env, Kind::Repository, name, |it| {
+            condition(it, "LastOperationScanFinished") == outcome
+        })
+        .await
     };
-    let _scanner = scanner(&stage).await;
+    let _scanner = scanner(&env).await;
     let registry = json!({"repo": format!("http://{}", server.host), "login": "user", "password": "secret"});
-    add_repository(&stage, name, json!({"registry": registry})).await;
+    add_repository(&env, name, json!({"registry": registry})).await;
     scanned("False/RepositoryEmpty").await;
     edit(json!({"charts": [{"name": "web", "versions": ">=1"}]})).await;
     scanned("True/Succeeded").await;
-    let operator = stage.operator(&[]).await;
-    install(&stage, name, "web", json!({"versions": "~1.0"})).await;
-    stage.shows("a", "word", json!("hello")).await;
-    stage.ready("a").await;
+    let operator = env.operator(&[]).await;
+    install(&env, name, "web", json!({"versions": "~1.0"})).await;
+    env.shows("a", "word", json!("hello")).await;
+    env.ready("a").await;
     assert!(!server.requests().iter().any(|it| it.contains("0.9.0")));
 
     publish(&[("0.9.0", "old"), ("1.0.0", "hello"), ("1.0.1", "newer")]);
-    scan_again(&stage, name).await;
-    stage.shows("a", "word", json!("newer")).await;
-    stage.ready("a").await;
+    scan_again(&env, name).await;
+    env.shows("a", "word", json!("newer")).await;
+    env.ready("a").await;
 
     // A replica that starts now gets what was scanned, from its cache or not at all.
     let fetch = async |cache: Option<&str>, version: &str| {
-        let catalogue = Catalogue::new(stage.cluster.clone(), Vec::new(), cache.map(|it| stage.path(it)));
+        let catalogue = Catalogue::new(env.cluster.clone(), Vec::new(), cache.map(|it| env.path(it)));
         let fetched = catalogue.bundles(Some(name), "web").fetch(version).await;
-        fetched.map(|it| crate::cli::text(it.get("values.yaml").unwrap())).map_err(|it| it.reason)
+        fetched.map(|it| crate::support::text(it.get("values.yaml").unwrap())).map_err(|it| it.reason)
     };
     assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap(), "word: newer");
     assert_eq!(fetch(None, "0.9.0").await.unwrap_err(), "VersionNotFound");
@@ -164,7 +170,7 @@ async fn a_chart_repository_is_scanned_pinned_followed_and_never_verified() {
     assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap_err(), "BadVerification");
     edit(json!({"verify": null})).await;
     scanned("True/Succeeded").await;
-    stage.ready("a").await;
-    remove_all(&stage, name).await;
+    env.ready("a").await;
+    remove_all(&env, name).await;
     operator.stop().await;
 }

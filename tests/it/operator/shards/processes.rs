@@ -96,7 +96,7 @@ async fn observe(State((replica, own, log)): State<Observer>, mut request: Reque
 
 /// Plays the kubelet: a process that ends, on a busy machine by losing its Lease, is started again.
 struct Replicas<'a> {
-    stage: &'a Stage,
+    env: &'a OperatorEnv,
     count: u32,
     running: Mutex<BTreeMap<String, Child>>,
     log: Arc<Mutex<WriteLog>>,
@@ -106,8 +106,8 @@ struct Replicas<'a> {
 impl Replicas<'_> {
     fn spawn(&self, name: &str) -> Child {
         let flags = [&format!("--shards={}", self.count), &format!("--identity={name}"), "--lease-duration=12s"];
-        let mut program = self.stage.program();
-        program.env("KUBECONFIG", self.stage.path(name)).args(self.stage.arguments(&flags));
+        let mut program = self.env.program();
+        program.env("KUBECONFIG", self.env.path(name)).args(self.env.arguments(&flags));
         program.stderr(Stdio::null()).spawn().unwrap()
     }
 
@@ -143,7 +143,7 @@ impl Replicas<'_> {
         self.change(word).await;
         eventually(word, async || {
             self.restart_ended().await;
-            all_show(self.stage, &self.namespaces, &json!(word)).await
+            all_show(self.env, &self.namespaces, &json!(word)).await
         })
         .await;
         let log = self.log.lock().await;
@@ -154,7 +154,7 @@ impl Replicas<'_> {
     async fn change(&self, word: &str) {
         for namespace in &self.namespaces {
             let id = ApplicationId::new(namespace, "web").unwrap();
-            self.stage.cluster.patch_application(&id, &json!({"settings": {"word": word}})).await.unwrap();
+            self.env.cluster.patch_application(&id, &json!({"settings": {"word": word}})).await.unwrap();
         }
     }
 
@@ -162,8 +162,7 @@ impl Replicas<'_> {
     async fn idle(&self) {
         eventually("all applications to be ready", async || {
             let gvk = Gvk::parse("deckhouse.io/v1alpha1", "Application").unwrap();
-            let all =
-                self.stage.cluster.list(&gvk, None, &format!("test={}", self.stage.api.namespace())).await.unwrap();
+            let all = self.env.cluster.list(&gvk, None, &format!("test={}", self.env.api.namespace())).await.unwrap();
             let is_ready = |it: &Value| {
                 it["status"]["observedGeneration"] == it["metadata"]["generation"]
                     && condition(it, "Ready") == "True/Ready"
@@ -182,16 +181,16 @@ fn send(process: &Child, signal: Signal) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_application_ever_has_two_writers() {
-    let stage = Stage::new().await;
-    stage.api.alone().await;
-    stage.publish(&plain("shop", "1.0.0", ""));
+    let env = OperatorEnv::new().await;
+    env.api.alone().await;
+    env.publish(&plain("shop", "1.0.0", ""));
     let (names, log, mut servers) = (["a", "b", "c"], Arc::<Mutex<WriteLog>>::default(), Vec::new());
-    let namespaces = install_in_each_shard(&stage, 3).await;
-    let mut replicas = Replicas { stage: &stage, count: 3, running: Mutex::default(), log, namespaces };
+    let namespaces = install_in_each_shard(&env, 3).await;
+    let mut replicas = Replicas { env: &env, count: 3, running: Mutex::default(), log, namespaces };
     for name in names {
-        let observer = (name.to_owned(), stage.api.namespace().to_owned(), Arc::clone(&replicas.log));
-        servers.push(stage.serve(stage.api.router().layer(from_fn_with_state(observer, observe))).await);
-        std::fs::rename(stage.path("kubeconfig"), stage.path(name)).unwrap();
+        let observer = (name.to_owned(), env.api.namespace().to_owned(), Arc::clone(&replicas.log));
+        servers.push(env.serve(env.api.router().layer(from_fn_with_state(observer, observe))).await);
+        std::fs::rename(env.path("kubeconfig"), env.path(name)).unwrap();
         replicas.start(name).await;
     }
     assert_eq!(replicas.work("spread", 3).await.len(), 3);

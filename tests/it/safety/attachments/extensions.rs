@@ -5,12 +5,12 @@ use base64::prelude::*;
 use super::*;
 
 /// An operator, and the package `shop` with one more template.
-async fn start(permissions: &Value, manifest: &str, template: &Value) -> (Stage, Operating) {
-    let stage = Stage::new().await;
-    allow(&stage, permissions);
-    stage.publish(&plain("shop", "1.0.0", manifest).with("templates/more.yaml", &template.to_string()));
-    let operator = stage.operator(&[]).await;
-    (stage, operator)
+async fn start(permissions: &Value, manifest: &str, template: &Value) -> (OperatorEnv, TestOperator) {
+    let env = OperatorEnv::new().await;
+    allow(&env, permissions);
+    env.publish(&plain("shop", "1.0.0", manifest).with("templates/more.yaml", &template.to_string()));
+    let operator = env.operator(&[]).await;
+    (env, operator)
 }
 
 fn permitted(name: &str, settings: Value, permissions: &Value) -> Value {
@@ -19,62 +19,60 @@ fn permitted(name: &str, settings: Value, permissions: &Value) -> Value {
     json!({"extensions": [entry]})
 }
 
-async fn retry(stage: &Stage, token: &str) {
-    annotate(stage, barbless_domain::request::RETRY, Some(token)).await;
+async fn retry(env: &OperatorEnv, token: &str) {
+    annotate(env, barbless_domain::request::RETRY, Some(token)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_for_an_object_is_progress_until_the_deadline() {
     let read = json!([permission("", "ConfigMap", &["watch"])]);
-    let (stage, _operator) = start(&read, "", &deployment("server").0).await;
-    create(&stage, permitted("wait-for-object", json!({"objects": [{"kind": "ConfigMap", "name": "go"}]}), &read))
-        .await;
-    let web = says(&stage, "ConfigMap go does not exist").await;
-    assert_eq!((condition(&web, "Stalled").as_str(), data(&stage).await), ("", Value::Null), "{web}");
-    stage.change("web", json!({"release": {"timeout": "1s"}})).await;
-    says(&stage, "HookWaitTimedOut").await;
-    stage.change("web", json!({"release": null})).await;
-    stage.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "go"}})).await.unwrap();
-    stage.ready("web").await;
+    let (env, _operator) = start(&read, "", &deployment("server").0).await;
+    create(&env, permitted("wait-for-object", json!({"objects": [{"kind": "ConfigMap", "name": "go"}]}), &read)).await;
+    let web = says(&env, "ConfigMap go does not exist").await;
+    assert_eq!((condition(&web, "Stalled").as_str(), data(&env).await), ("", Value::Null), "{web}");
+    env.change("web", json!({"release": {"timeout": "1s"}})).await;
+    says(&env, "HookWaitTimedOut").await;
+    env.change("web", json!({"release": null})).await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "go"}})).await.unwrap();
+    env.ready("web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_value_comes_from_a_secret_and_stays_out_of_the_status() {
     let read = json!([permission("", "Secret", &["watch"])]);
-    let (stage, _operator) = start(&read, "", &deployment("server").0).await;
+    let (env, _operator) = start(&read, "", &deployment("server").0).await;
     let source = json!({"kind": "Secret", "name": "vault", "field": "/data/word", "to": "/word"});
-    create(&stage, permitted("values-from-object", json!({"values": [source]}), &read)).await;
-    says(&stage, "Secret vault has no /data/word").await;
+    create(&env, permitted("values-from-object", json!({"values": [source]}), &read)).await;
+    says(&env, "Secret vault has no /data/word").await;
     let secret = json!({"metadata": {"name": "vault"}, "stringData": {"word": "grüße-aus-dem-tresor"}});
-    stage.send("POST", "api/v1", "secrets", &secret).await.unwrap();
-    stage.shows("web", "word", json!("grüße-aus-dem-tresor")).await;
-    assert!(!stage.ready("web").await.to_string().contains("tresor"));
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.shows("web", "word", json!("grüße-aus-dem-tresor")).await;
+    assert!(!env.ready("web").await.to_string().contains("tresor"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_changed_object_restarts_its_workload() {
     let (read, mut server) = (json!([permission("", "ConfigMap", &["watch"])]), deployment("server").0);
     server["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "flags"}}]);
-    let (stage, operator) = start(&read, "", &server).await;
-    stage
-        .send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "flags"}, "data": {"a": "1"}}))
+    let (env, operator) = start(&read, "", &server).await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "flags"}, "data": {"a": "1"}}))
         .await
         .unwrap();
-    create(&stage, permitted("restart-on-change", json!({"objects": [{"kind": "ConfigMap", "name": "flags"}]}), &read))
+    create(&env, permitted("restart-on-change", json!({"objects": [{"kind": "ConfigMap", "name": "flags"}]}), &read))
         .await;
-    stage.ready("web").await;
-    let template = async || stage.object("apps/v1", "Deployment", "server").await["spec"]["template"].take();
+    env.ready("web").await;
+    let template = async || env.object("apps/v1", "Deployment", "server").await["spec"]["template"].take();
     let first = template().await;
-    let operator = restart(&stage, operator).await;
+    let operator = restart(&env, operator).await;
     assert_eq!(template().await, first);
-    stage.send("PATCH", "api/v1", "configmaps/flags", &json!({"data": {"a": "2"}})).await.unwrap();
-    retry(&stage, "1").await;
+    env.send("PATCH", "api/v1", "configmaps/flags", &json!({"data": {"a": "2"}})).await.unwrap();
+    retry(&env, "1").await;
     eventually("a new template", async || (template().await != first).then_some(()).ok_or_else(String::new)).await;
-    stage.ready("web").await;
+    env.ready("web").await;
 
     let second = template().await;
-    stage.send("DELETE", "api/v1", "configmaps/flags", &json!({})).await.unwrap();
-    let _operator = restart(&stage, operator).await;
+    env.send("DELETE", "api/v1", "configmaps/flags", &json!({})).await.unwrap();
+    let _operator = restart(&env, operator).await;
     assert_eq!(template().await, second);
 }
 
@@ -88,46 +86,46 @@ async fn volumes_grow_and_keep_their_claims() {
     let mut set = deployment("db").0;
     (set["kind"], set["spec"]["serviceName"]) = ("StatefulSet".into(), "db".into());
     set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
-    let (stage, _operator) = start(&permissions, "", &set).await;
-    let class = stage.api.namespace();
+    let (env, _operator) = start(&permissions, "", &set).await;
+    let class = env.api.namespace();
     let object = json!({"metadata": {"name": class}, "provisioner": "example.com/disk", "allowVolumeExpansion": true});
-    stage.request("POST", "/apis/storage.k8s.io/v1/storageclasses", &object).await.unwrap();
+    env.request("POST", "/apis/storage.k8s.io/v1/storageclasses", &object).await.unwrap();
     // A real control plane unbinds a claim whose volume does not exist.
-    if stage.api.is_real() {
+    if env.api.is_real() {
         let spec = json!({
             "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "storageClassName": class,
             "csi": {"driver": "disk.example.com", "volumeHandle": class},
         });
         let volume = json!({"metadata": {"name": class}, "spec": spec});
-        stage.request("POST", "/api/v1/persistentvolumes", &volume).await.unwrap();
+        env.request("POST", "/api/v1/persistentvolumes", &volume).await.unwrap();
     }
     let mut bound = json!({"metadata": {"name": "data-db-0"}, "spec": claim});
     (bound["spec"]["storageClassName"], bound["spec"]["volumeName"]) = (class.into(), class.into());
-    let uid = stage.send("POST", "api/v1", "persistentvolumeclaims", &bound).await.unwrap()["metadata"]["uid"].take();
+    let uid = env.send("POST", "api/v1", "persistentvolumeclaims", &bound).await.unwrap()["metadata"]["uid"].take();
     let status = json!({"status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}});
-    stage.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0/status", &status).await.unwrap();
-    create(&stage, json!({})).await;
-    stage.ready("web").await;
+    env.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0/status", &status).await.unwrap();
+    create(&env, json!({})).await;
+    env.ready("web").await;
 
     let resize =
         |size: &str| json!({"extensions": [extension("resize-volumes", json!({"statefulSet": "db", "size": size}))]});
     let sizes = async || {
         let (set, claim) = (
-            stage.object("apps/v1", "StatefulSet", "db").await,
-            stage.object("v1", "PersistentVolumeClaim", "data-db-0").await,
+            env.object("apps/v1", "StatefulSet", "db").await,
+            env.object("v1", "PersistentVolumeClaim", "data-db-0").await,
         );
         let size = |it: &Value| it["spec"]["resources"]["requests"]["storage"].clone();
         json!([size(&set["spec"]["volumeClaimTemplates"][0]), size(&claim), claim["metadata"]["uid"]])
     };
-    stage.change("web", resize("2Gi")).await;
+    env.change("web", resize("2Gi")).await;
     let grown = json!(["2Gi", "2Gi", uid]);
     eventually("larger volumes", async || {
         Some(sizes().await).filter(|it| *it != grown).map_or(Ok(()), |it| Err(it.to_string()))
     })
     .await;
-    stage.ready("web").await;
-    stage.change("web", resize("1500Mi")).await;
-    says(&stage, "cannot shrink").await;
+    env.ready("web").await;
+    env.change("web", resize("1500Mi")).await;
+    says(&env, "cannot shrink").await;
     assert_eq!(sizes().await, grown);
 }
 
@@ -141,24 +139,23 @@ async fn a_webhook_gets_a_certificate_that_survives_a_restart() {
     let webhook = json!({"name": "a.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
                          "clientConfig": {"service": {"name": "guard", "namespace": namespace}}});
     let configuration = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kinds[0], "metadata": {"name": namespace}, "webhooks": [webhook]});
-    let (stage, operator) = start(&apply, &format!("permissions: {apply}"), &configuration).await;
+    let (env, operator) = start(&apply, &format!("permissions: {apply}"), &configuration).await;
     create(
-        &stage,
+        &env,
         json!({"extensions": [extension("webhook-certificate", json!({"service": "guard", "secretName": "tls"}))]}),
     )
     .await;
-    stage.ready("web").await;
-    let path =
-        format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{}", stage.api.namespace());
-    let issued = stage.object("v1", "Secret", "tls").await["data"].take();
+    env.ready("web").await;
+    let path = format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{}", env.api.namespace());
+    let issued = env.object("v1", "Secret", "tls").await["data"].take();
     assert_eq!(
-        stage.request("GET", &path, &json!({})).await.unwrap()["webhooks"][0]["clientConfig"]["caBundle"],
+        env.request("GET", &path, &json!({})).await.unwrap()["webhooks"][0]["clientConfig"]["caBundle"],
         issued["ca.crt"]
     );
     assert!(
         BASE64_STANDARD.decode(issued["tls.crt"].as_str().unwrap()).unwrap().starts_with(b"-----BEGIN CERTIFICATE")
     );
-    let _operator = restart(&stage, operator).await;
-    assert_eq!(stage.object("v1", "Secret", "tls").await["data"], issued);
-    stage.delete("web").await;
+    let _operator = restart(&env, operator).await;
+    assert_eq!(env.object("v1", "Secret", "tls").await["data"], issued);
+    env.delete("web").await;
 }

@@ -76,7 +76,7 @@ fn the_safety_promises_hold_where_features_meet() {
     for _ in 0..std::thread::available_parallelism().map_or(1, usize::from).min(8) {
         let (next, sender, packages) = (Arc::clone(&next), sender.clone(), Arc::clone(&packages));
         std::thread::spawn(move || {
-            let sandbox = crate::world::sandbox();
+            let sandbox = crate::support::sandbox();
             for seed in std::iter::from_fn(|| next.lock().unwrap().pop_first()) {
                 let _ = sender.send((seed, play(seed, packages.path(), &sandbox)));
             }

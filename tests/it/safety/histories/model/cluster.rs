@@ -126,7 +126,7 @@ struct Process {
     task: AbortOnDropHandle<Result<(), Report>>,
 }
 
-pub(super) struct TestCluster {
+pub(super) struct ModelCluster {
     api: DevCluster,
     router: axum::Router,
     pub(super) sandbox: Sandbox,
@@ -137,7 +137,7 @@ pub(super) struct TestCluster {
     write_lock: Arc<RwLock<()>>,
 }
 
-impl TestCluster {
+impl ModelCluster {
     pub(super) async fn new(packages: &Path, sandbox: Sandbox) -> Self {
         let api = DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
         let (router, folder, packages) = (api.router(), tempfile::tempdir().unwrap(), packages.to_owned());

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::checks::{GrantRule, Model, Outcome, Violation};
-use super::cluster::{APPLICATIONS, RESTORATION_MAX, Snapshot, TestCluster, Write, collection};
+use super::cluster::{APPLICATIONS, ModelCluster, RESTORATION_MAX, Snapshot, Write, collection};
 use super::package::{self, VOLUMES};
 use super::plan::Prediction;
 use super::standalone;
@@ -52,7 +52,7 @@ pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
 }
 
 pub(super) struct History<'a> {
-    cluster: TestCluster,
+    cluster: ModelCluster,
     model: Model,
     /// The state after the last step.
     now: Snapshot,
@@ -64,7 +64,7 @@ pub(super) struct History<'a> {
 
 impl<'a> History<'a> {
     pub(super) async fn play(seed: u64, packages: &Path, sandbox: Sandbox, log: &'a mut Log) -> Result<(), Violation> {
-        let (mut rng, cluster) = (Rng::with_seed(seed), TestCluster::new(packages, sandbox).await);
+        let (mut rng, cluster) = (Rng::with_seed(seed), ModelCluster::new(packages, sandbox).await);
         let (model, now) = (Model::default(), Snapshot::default());
         let mut history = Self { cluster, model, now, step_number: 0, lacks_helm_record: false, log };
         Box::pin(history.prepare(&mut rng, seed % 6 == 5)).await;

@@ -143,7 +143,7 @@ pub(super) fn helm_release() -> (Vec<Value>, Value) {
     });
     let record = json!({
         "metadata": {"labels": {"name": "app", "owner": "helm", "status": "deployed", "version": "1"}},
-        "type": "helm.sh/release.v1", "data": {"release": crate::release::site::pack(&release)},
+        "type": "helm.sh/release.v1", "data": {"release": crate::support::pack(&release)},
     });
     let marked = objects.into_iter().map(|mut object| {
         object["metadata"]["labels"]["app.kubernetes.io/managed-by"] = "Helm".into();

@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
 use super::checks::{GrantRule, Model, Outcome, Violation};
-use super::cluster::{Snapshot, TestCluster};
+use super::cluster::{ModelCluster, Snapshot};
 use super::history::configuration;
 use super::package::{self, BROKEN_VERSION, OBJECTS};
 
@@ -54,7 +54,7 @@ fn content(object: &Value) -> Value {
 
 impl Prediction {
     /// `None` if the operator is not about to reconcile the spec, for a reason that is outside a plan.
-    pub(super) async fn make(cluster: &TestCluster, model: &Model) -> Option<Self> {
+    pub(super) async fn make(cluster: &ModelCluster, model: &Model) -> Option<Self> {
         let start = cluster.snapshot().await;
         let version = wanted_version(&start)?;
         let automatic_rollback = &start.application["status"]["update"]["selected"]["rollback"]["revision"];

@@ -12,13 +12,13 @@ use barbless_domain::requirement::Platform;
 use serde_json::json;
 
 use super::checks::GrantRule;
-use super::cluster::TestCluster;
+use super::cluster::ModelCluster;
 use super::history::configuration;
 use super::package::version_name;
 use super::plan::Version;
 
 /// Installs version 1 with the PVC `data`.
-pub(super) async fn install(cluster: &TestCluster) {
+pub(super) async fn install(cluster: &ModelCluster) {
     let application = json!({
         "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
         "metadata": {"name": "app", "namespace": "default", "generation": 1},

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::target::envtest::{Programs, Source, source};
-use crate::world::eventually;
+use crate::support::envtest::{Programs, Source, source};
+use crate::support::eventually;
 
 async fn create(client: &kube::Client, path: &str, object: &Value) -> Result<String, kube::Error> {
     let request = axum::http::Request::post(path).header("content-type", "application/json");

@@ -1,5 +1,4 @@
-//! An application in one process: the real loop, the real sandbox, a Kubernetes API behind a real client. Which API it is
-//! says [`crate::target`].
+//! Applications without an operator: the real reconciler and sandbox in this process, on a [`TestCluster`].
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -24,54 +23,13 @@ use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::target::Target;
-
-/// Long enough for a busy machine; nothing waits for it unless something is wrong.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
-
-/// Asks until the answer is `Ok`; the last `Err` is shown if it never is.
-pub(crate) async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    loop {
-        match Box::pin(ask()).await {
-            Ok(answer) => return answer,
-            Err(why) => assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}: {why}"),
-        }
-        tokio::time::sleep(Duration::from_millis(40)).await;
-    }
-}
-
-/// The folder of the repository.
-pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
-/// A component that `tests/run` has built.
-pub(crate) fn component(path: &str) -> Vec<u8> {
-    let path = root().join(path);
-    std::fs::read(&path).unwrap_or_else(|error| {
-        panic!("{}: {error}\nbuild the components first: tests/run does, and so does `barbless build`", path.display())
-    })
-}
-
-/// A small package with one ConfigMap, and whatever else is added to it.
-pub(crate) fn package(name: &str) -> PackageSource {
-    let manifest = format!(
-        "apiVersion: v1\ntype: Application\nname: {name}\nversion: 1.0.0\nstage: Experimental\n\
-         descriptions:\n  en: A package of the tests.\n"
-    );
-    PackageSource::new().with("package.yaml", &manifest).with(
-        "templates/config.yaml",
-        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Application.Instance.Name }}-config\ndata:\n  \
-         replicas: {{ .Values.replicas | default 1 | quote }}\n",
-    )
-}
+use super::{PATIENCE, Polling, TestCluster, eventually};
 
 /// Bundles that a test can exchange.
 #[derive(Default)]
-pub(crate) struct Shelf(Mutex<PackageSource>);
+pub(crate) struct TestBundles(Mutex<PackageSource>);
 
-impl Bundles for Shelf {
+impl Bundles for TestBundles {
     fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
         let source = self.0.lock().unwrap().clone();
         Box::pin(async move { Ok(source) })
@@ -80,12 +38,12 @@ impl Bundles for Shelf {
 
 /// A cluster and a sandbox that applications share.
 #[derive(Clone)]
-pub(crate) struct World {
+pub(crate) struct TestEngine {
     /// The cluster as a user sees it. The program has `services.cluster`.
     pub(crate) cluster: Cluster,
     pub(crate) services: Arc<Services>,
     /// The API behind the cluster.
-    pub(crate) api: Target,
+    pub(crate) api: TestCluster,
     platform: Arc<watch::Sender<Platform>>,
     /// The newest loop of each application, by name.
     loops: Arc<Mutex<BTreeMap<String, Handle>>>,
@@ -98,14 +56,14 @@ pub(crate) fn sandbox() -> Sandbox {
     barbless::app::sandbox_with(PathBuf::from(env!("CARGO_BIN_EXE_barbless")), Some(cache)).unwrap()
 }
 
-impl World {
+impl TestEngine {
     pub(crate) async fn new() -> Self {
         Self::with_runs(RunLog::in_memory()).await
     }
 
     /// With records that are kept in a folder, or wherever else.
     pub(crate) async fn with_runs(runs: RunLog) -> Self {
-        let api = Target::start(Config::default()).await;
+        let api = TestCluster::start(Config::default()).await;
         let cluster = Cluster::new(api.client());
         cluster.establish_crds().await.unwrap();
         let of_the_program = match api.has_faults() {
@@ -161,7 +119,7 @@ impl World {
     }
 
     /// Installs a package as an application.
-    pub(crate) async fn install(&self, name: &str, source: PackageSource, settings: Value) -> Running {
+    pub(crate) async fn install(&self, name: &str, source: PackageSource, settings: Value) -> TestApplication {
         self.install_with(name, source, settings, Grants::AsAsked).await
     }
 
@@ -171,18 +129,17 @@ impl World {
         source: PackageSource,
         settings: Value,
         grants: Grants,
-    ) -> Running {
+    ) -> TestApplication {
         let id = ApplicationId::new(self.namespace(), name).unwrap();
-        let shelf = Arc::new(Shelf(Mutex::new(source)));
-        let running = self.begin(&id, &shelf, grants);
+        let bundles = Arc::new(TestBundles(Mutex::new(source)));
+        let running = self.begin(&id, &bundles, grants);
         self.cluster.create_application(&id, "a-package", "1.0.0", &settings).await.unwrap();
         running
     }
 
     /// Begins the loop of an application, as a process that starts does.
-    pub(crate) fn begin(&self, id: &ApplicationId, shelf: &Arc<Shelf>, grants: Grants) -> Running {
-        let bundles: Arc<dyn Bundles> = Arc::clone(shelf) as Arc<dyn Bundles>;
-        let instance = Instance::new(id.clone(), bundles, grants);
+    pub(crate) fn begin(&self, id: &ApplicationId, bundles: &Arc<TestBundles>, grants: Grants) -> TestApplication {
+        let instance = Instance::new(id.clone(), Arc::clone(bundles) as Arc<dyn Bundles>, grants);
         let handle = driver::start(Arc::clone(&self.services), instance);
         self.loops.lock().unwrap().insert(id.name().to_owned(), handle.clone());
         let (cluster, seen, id) = (self.services.cluster.clone(), handle.clone(), id.clone());
@@ -204,26 +161,26 @@ impl World {
                 }
             }
         });
-        Running { world: self.clone(), id, handle, shelf: Arc::clone(shelf), observer }
+        TestApplication { engine: self.clone(), id, handle, bundles: Arc::clone(bundles), observer }
     }
 }
 
 /// An application that runs.
-pub(crate) struct Running {
-    pub(crate) world: World,
+pub(crate) struct TestApplication {
+    pub(crate) engine: TestEngine,
     pub(crate) id: ApplicationId,
     pub(crate) handle: Handle,
-    pub(crate) shelf: Arc<Shelf>,
+    pub(crate) bundles: Arc<TestBundles>,
     observer: tokio::task::JoinHandle<()>,
 }
 
-impl Drop for Running {
+impl Drop for TestApplication {
     fn drop(&mut self) {
         self.observer.abort();
     }
 }
 
-impl Running {
+impl TestApplication {
     /// Waits until its state is as wanted.
     pub(crate) async fn wait(&self, what: &str, holds: impl FnMut(&App) -> bool) -> Arc<App> {
         match tokio::time::timeout(PATIENCE, self.handle.wait_for(holds)).await {
@@ -253,42 +210,41 @@ impl Running {
     pub(crate) async fn run(&self, hook: &str) -> Arc<RunRecord> {
         let before = self.records().len();
         self.handle.send(Event::ScheduleDue { hook: hook.to_owned(), schedule: "schedule".to_owned() }).await;
-        for _ in 0..30_000 {
-            if let Some(record) = self.records().into_iter().skip(before).find(|record| record.hook == hook) {
-                return record;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("hook '{hook}' has not run");
+        let polling = Polling::every_millis(10).timeout(Duration::from_secs(300));
+        let new_record = async || {
+            let record = self.records().into_iter().skip(before).find(|record| record.hook == hook);
+            record.ok_or_else(|| "it has not run".to_owned())
+        };
+        polling.eventually(&format!("hook '{hook}'"), new_record).await
     }
 
     pub(crate) fn records(&self) -> Vec<Arc<RunRecord>> {
-        self.world.services.runs.of(&self.id.to_string())
+        self.engine.services.runs.of(&self.id.to_string())
     }
 
     pub(crate) async fn object(&self, api_version: &str, kind: &str, name: &str) -> Option<Value> {
         let gvk = Gvk::parse(api_version, kind).unwrap();
         let target = ObjectRef { gvk, namespace: self.id.namespace().to_owned(), name: name.to_owned() };
-        self.world.cluster.get(&target).await.unwrap()
+        self.engine.cluster.get(&target).await.unwrap()
     }
 
     pub(crate) async fn change(&self, settings: Value) {
-        self.world.cluster.change_settings(&self.id, &settings).await.unwrap();
+        self.engine.cluster.change_settings(&self.id, &settings).await.unwrap();
     }
 
     pub(crate) async fn delete(&self) {
-        self.world.cluster.delete_application(&self.id).await.unwrap();
+        self.engine.cluster.delete_application(&self.id).await.unwrap();
         self.wait("gone", App::is_finished).await;
     }
 
-    /// Another bundle lies on the shelf from now on.
-    pub(crate) fn put_on_shelf(&self, source: PackageSource) {
-        *self.shelf.0.lock().unwrap() = source;
+    /// Replaces the package that the next fetch returns.
+    pub(crate) fn set_package(&self, source: PackageSource) {
+        *self.bundles.0.lock().unwrap() = source;
     }
 
     pub(crate) async fn names(&self, api_version: &str, kind: &str) -> Vec<String> {
         let gvk = Gvk::parse(api_version, kind).unwrap();
-        let objects = self.world.cluster.list(&gvk, Some(self.id.namespace()), "").await.unwrap();
+        let objects = self.engine.cluster.list(&gvk, Some(self.id.namespace()), "").await.unwrap();
         objects.iter().map(|object| object["metadata"]["name"].as_str().unwrap_or_default().to_owned()).collect()
     }
 }
@@ -297,9 +253,4 @@ impl Running {
 pub(crate) async fn stop(handle: &Handle) {
     handle.stop();
     tokio::time::timeout(PATIENCE, handle.ended()).await.expect("a stopped loop ends");
-}
-
-/// No settings.
-pub(crate) fn nothing() -> Value {
-    json!({})
 }

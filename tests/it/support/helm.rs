@@ -1,4 +1,4 @@
-//! What real Helm 4.2.3 did: the recorded mutation logs in `tests/data/helm`, in the notation of [`super::tap`].
+//! What real Helm 4.2.3 did: the recorded mutation logs in `tests/data/helm`, in the notation of [`super::recorder`].
 
 use std::collections::BTreeMap;
 

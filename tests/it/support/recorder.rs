@@ -1,6 +1,6 @@
 //! A client that writes down what it changes, and that can die in the middle of its work.
 //!
-//! The lines are those of the rows: `A Job/a-job` for what was applied or created, `D Job/a-job` for a deletion (with the
+//! The lines are: `A Job/a-job` for what was applied or created, `D Job/a-job` for a deletion (with the
 //! propagation unless it is `Background`), `R2 pending-upgrade` for a release record with its status after the write, and
 //! `D R2` for one that was deleted. Only what the API server accepted is written down.
 
@@ -15,14 +15,14 @@ use serde_json::Value;
 use tokio::sync::Notify;
 use tower::ServiceExt as _;
 
-use crate::target::Target;
+use super::TestCluster;
 
 /// Larger than any object.
 const BYTES_MAX: usize = 64 << 20;
 
 /// What a client did.
 #[derive(Debug, Default)]
-pub(crate) struct Tap {
+pub(crate) struct RequestRecorder {
     state: Mutex<State>,
     died: Notify,
 }
@@ -40,17 +40,17 @@ struct State {
     dead: bool,
 }
 
-impl Tap {
+impl RequestRecorder {
     /// A client whose requests are written down.
-    pub(crate) fn on(api: &Target) -> (kube::Client, Arc<Self>) {
-        let tap = Arc::new(Self::default());
-        let (router, own) = (api.router(), Arc::clone(&tap));
-        // What does not pass the weather is not written down.
-        let tapped = axum::Router::new().fallback(move |request: Request<Body>| {
-            let (router, tap) = (router.clone(), Arc::clone(&own));
-            async move { tap.pass(router, request).await }
+    pub(crate) fn on(api: &TestCluster) -> (kube::Client, Arc<Self>) {
+        let recorder = Arc::new(Self::default());
+        let (router, own) = (api.router(), Arc::clone(&recorder));
+        // A request that an injected fault stops is not recorded.
+        let recorded = axum::Router::new().fallback(move |request: Request<Body>| {
+            let (router, recorder) = (router.clone(), Arc::clone(&own));
+            async move { recorder.pass(router, request).await }
         });
-        (barbless::app::client_by(api.seen_by_the_program(tapped), api.namespace()), tap)
+        (barbless::app::client_by(api.seen_by_the_program(recorded), api.namespace()), recorder)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

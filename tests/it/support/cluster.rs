@@ -9,10 +9,7 @@
 //! the API: requests are delayed, refused and cut off, and answers are lost. What a test asks for itself comes through. At the end of a test every write that was not
 //! heard of must have been made once.
 
-#[path = "deletions.rs"]
 pub(crate) mod deletions;
-#[path = "envtest.rs"]
-pub(crate) mod envtest;
 
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -21,7 +18,8 @@ use std::sync::{Arc, Mutex};
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
 use barbless_devcluster::{Config, DevCluster, Fault, FaultInjector, FaultRates, Relay, Request};
-use envtest::{Alone, ControlPlane};
+
+use super::envtest::{self, Alone, ControlPlane};
 
 /// The variable that chooses the target.
 pub(crate) const TARGET: &str = "BARBLESS_TARGET";
@@ -41,7 +39,7 @@ const BODY_BYTES_MAX: usize = 4 << 20;
 
 /// The API that a test runs against. Cheap to clone; what is made for the test goes with the last clone.
 #[derive(Clone)]
-pub(crate) struct Target {
+pub(crate) struct TestCluster {
     front: Front,
     scenario: Arc<Scenario>,
 }
@@ -52,7 +50,7 @@ enum Front {
     Real(Relay),
 }
 
-impl Target {
+impl TestCluster {
     /// A place of its own for a test. The configuration is for a development cluster; a real one is as it is.
     pub(crate) async fn start(config: Config) -> Self {
         let name = std::thread::current().name().unwrap_or("?").to_owned();

@@ -1,4 +1,4 @@
-//! The scheduler and the loops of the modules, wired as the host wires them, in a world that does as the test says.
+//! The scheduler and the loops of the modules, wired as the host wires them, with effects that the test controls.
 //!
 //! Messages between two parties keep their order; which party goes next is drawn from a seed. Time passes only when asked to.
 
@@ -88,7 +88,7 @@ pub(super) struct Member {
     flying: Vec<Effect>,
 }
 
-pub(super) struct Rig {
+pub(super) struct SchedulerSimulation {
     pub(super) graph: Arc<Graph>,
     pub(super) scheduler: Scheduler,
     pub(super) members: Vec<(ModuleId, Member)>,
@@ -111,7 +111,7 @@ pub(super) struct Rig {
     inputs: VecDeque<Input>,
 }
 
-impl Rig {
+impl SchedulerSimulation {
     pub(super) fn new(modules: Vec<Module>) -> Self {
         Self::with(modules, Policy::default(), true)
     }
@@ -122,7 +122,7 @@ impl Rig {
         let member =
             |id| (id, Member { wish: DesiredState { enabled: None, desired: desired.clone() }, ..Member::default() });
         let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(member).collect();
-        let mut rig = Self {
+        let mut simulation = Self {
             scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeMap::new()),
             inputs: VecDeque::new(),
             policy,
@@ -139,8 +139,8 @@ impl Rig {
             tasks: Vec::new(),
             global_values: Arc::new(json!({"changes": 0})),
         };
-        rig.restart();
-        rig
+        simulation.restart();
+        simulation
     }
 
     /// The process is killed. The next one knows what is in the cluster: releases and statuses.

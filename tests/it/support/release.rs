@@ -22,22 +22,21 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::chart::{Chart, Object};
-use super::helm;
-use super::tap::Tap;
-use crate::target::Target;
+use super::recorder::RequestRecorder;
+use super::{Polling, TestCluster, helm};
 
-/// Nothing waits for so long unless something is wrong.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The default deadline of an operation.
+const DEADLINE: Duration = Duration::from_secs(30);
 
 /// A cluster, and a process that has one release on it.
 #[derive(Clone)]
-pub(crate) struct Site {
+pub(crate) struct TestRelease {
     /// The API, whoever asks.
-    pub(crate) api: Target,
+    pub(crate) api: TestCluster,
     pub(crate) id: ApplicationId,
-    /// The cluster as the process sees it; everything that it does is in `tap`.
+    /// The cluster as the process sees it; everything that it does is in `recorder`.
     pub(crate) cluster: Cluster,
-    pub(crate) tap: Arc<Tap>,
+    pub(crate) recorder: Arc<RequestRecorder>,
     pub(crate) options: Options,
     /// Somebody else, whose requests are not written down.
     other: kube::Client,
@@ -88,23 +87,23 @@ pub(crate) fn seq(text: &str) -> Vec<String> {
     text.split(';').map(|line| line.trim().to_owned()).collect()
 }
 
-impl Site {
+impl TestRelease {
     pub(crate) async fn new() -> Self {
-        Self::on(Target::start(Config::default()).await, "first")
+        Self::on(TestCluster::start(Config::default()).await, "first")
     }
 
     /// A cluster whose seconds last a millisecond.
     pub(crate) async fn fast() -> Self {
         let config = Config { second: Duration::from_millis(1), ..Config::default() };
-        Self::on(Target::start(config).await, "first")
+        Self::on(TestCluster::start(config).await, "first")
     }
 
     /// A process on a cluster.
-    pub(crate) fn on(api: Target, owner: &str) -> Self {
-        let (client, tap) = Tap::on(&api);
+    pub(crate) fn on(api: TestCluster, owner: &str) -> Self {
+        let (client, recorder) = RequestRecorder::on(&api);
         let options = Options {
             owner: owner.to_owned(),
-            deadline: PATIENCE,
+            deadline: DEADLINE,
             hooks: true,
             kept_revisions: 10,
             keep_history: false,
@@ -115,14 +114,14 @@ impl Site {
             cancel: CancellationToken::new(),
         };
         let (id, other) = (ApplicationId::new(api.namespace(), "r").unwrap(), api.client());
-        Self { api, id, cluster: Cluster::new(client), tap, options, other }
+        Self { api, id, cluster: Cluster::new(client), recorder, options, other }
     }
 
     /// The same process, working in another way.
     pub(crate) fn with(&self, change: impl FnOnce(&mut Options)) -> Self {
-        let mut site = self.clone();
-        change(&mut site.options);
-        site
+        let mut release = self.clone();
+        change(&mut release.options);
+        release
     }
 
     /// The same process with a deadline that passes. On a development cluster the clock is paused from here on, so the
@@ -153,8 +152,8 @@ impl Site {
 
     /// What was changed since the last look, in the order in which it was.
     pub(crate) fn log(&self) -> Vec<String> {
-        let lines = self.tap.lines();
-        self.tap.clear();
+        let lines = self.recorder.lines();
+        self.recorder.clear();
         lines
     }
 
@@ -216,7 +215,7 @@ impl Site {
     pub(crate) async fn define(&self, kind: &str) {
         let definition = super::chart::definition(kind, "Namespaced");
         self.put(&definition).await;
-        self.until("the kind is served", &definition, |it| {
+        self.wait_for_object("the kind is served", &definition, |it| {
             let conditions = it["status"]["conditions"].as_array();
             conditions.is_some_and(|all| all.iter().any(|it| it["type"] == "Established" && it["status"] == "True"))
         })
@@ -255,7 +254,7 @@ impl Site {
     }
 
     /// Somebody takes the finalizers off.
-    pub(crate) async fn release(&self, object: &Object) {
+    pub(crate) async fn remove_finalizers(&self, object: &Object) {
         self.merge(object, json!({"metadata": {"finalizers": null}})).await;
     }
 
@@ -267,15 +266,13 @@ impl Site {
     }
 
     /// Waits until the object is there and as wanted.
-    pub(crate) async fn until(&self, what: &str, object: &Object, holds: impl Fn(&Value) -> bool) {
-        let begun = std::time::Instant::now();
-        while begun.elapsed() < PATIENCE {
-            if self.get(object).await.is_some_and(|object| holds(&object)) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-        panic!("not in time: {what}");
+    pub(crate) async fn wait_for_object(&self, what: &str, object: &Object, holds: impl Fn(&Value) -> bool) {
+        let check = async || match self.get(object).await {
+            Some(found) if holds(&found) => Ok(()),
+            Some(found) => Err(found.to_string()),
+            None => Err("the object does not exist".to_owned()),
+        };
+        Polling::every_millis(5).eventually(what, check).await;
     }
 
     // Release records, as another tool writes them.
@@ -336,7 +333,7 @@ pub(crate) fn helm_secret(namespace: &str, revision: u32, status: &str, objects:
         "info": {"first_deployed": now, "last_deployed": now, "deleted": "", "description": "", "status": status},
         "chart": {"metadata": {"name": "t", "version": "0.1.0", "apiVersion": "v2"}}, "config": {},
     });
-    Site::record(revision)
+    TestRelease::record(revision)
         .set("/type", json!("helm.sh/release.v1"))
         .set("/data", json!({"release": pack(&release)}))
         .label("name", "r")
@@ -373,7 +370,7 @@ fn readiness(object: &Value) -> Readiness {
 }
 
 /// The operations.
-impl Site {
+impl TestRelease {
     /// The plan of an upgrade to a chart, or of its installation.
     pub(crate) async fn plan(&self, chart: &Chart) -> Result<Plan, Failed> {
         let history = self.records().await?;
@@ -530,7 +527,7 @@ impl From<barbless_cluster::DeployError> for Failed {
     }
 }
 
-impl Site {
+impl TestRelease {
     fn release_options(&self) -> barbless_cluster::ReleaseOptions {
         let all = self.options.all_ready;
         barbless_cluster::ReleaseOptions {

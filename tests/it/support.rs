@@ -1,0 +1,37 @@
+//! The fixtures of the integration tests. Some benchmarks use them too.
+//!
+//! | Fixture | Use it to test |
+//! |---|---|
+//! | [`TestCluster`] | Anything that needs an API server. All of the following contain one |
+//! | [`TestRelease`] | Install, upgrade, rollback and uninstall of one release, without a reconciler |
+//! | [`TestEngine`], [`TestApplication`] | The reconciler and hooks of an application, without an operator |
+//! | [`OperatorEnv`], [`TestOperator`] | The operator, through the Kubernetes API |
+//! | [`TestPlatform`] | The operator with modules and global hooks |
+//! | [`TestCli`] | Commands that talk to an operator |
+
+pub(crate) mod chart;
+pub(crate) mod chart_server;
+mod cli;
+pub(crate) mod cluster;
+mod command;
+mod engine;
+pub(crate) mod envtest;
+pub(crate) mod helm;
+mod operator;
+mod packages;
+mod platform;
+mod polling;
+mod recorder;
+mod release;
+
+pub(crate) use cli::{SECURE, TestCli, outcome};
+pub(crate) use cluster::TestCluster;
+pub(crate) use command::{async_barbless_command, barbless, barbless_command, isolated_command, text};
+pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
+pub(crate) use operator::{OperatorEnv, TestOperator, condition};
+pub(crate) use packages::{
+    NEEDS_DB, component, module, nothing, package, plain, root, with_guest, with_settings, witnessed,
+};
+pub(crate) use platform::{TestPlatform, converged};
+pub(crate) use polling::{PATIENCE, Polling, eventually};
+pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};
