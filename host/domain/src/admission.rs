@@ -13,13 +13,14 @@ use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::configuration::Trust;
 use crate::event::Failure;
 use crate::identity::ApplicationId;
+use crate::json::merge;
 use crate::package::{Package, PackageType, Problem};
 use crate::reason::Code;
 use crate::request::{
     AWAIT_PACKAGE, FIELD_CONFLICTS, KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM,
 };
 use crate::requirement::{ModuleRequirement, Platform, Requirements};
-use crate::values::{SETTINGS, effective_settings, merge};
+use crate::values::{SETTINGS, effective_settings};
 
 #[cfg(test)]
 mod tests;

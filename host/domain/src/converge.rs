@@ -99,7 +99,7 @@ impl Provided {
         let mut platform = base.clone();
         platform.modules.extend(self.modules.clone());
         for (key, value) in self.values.as_object().into_iter().flatten() {
-            crate::values::merge(platform.values.entry(key).or_insert(Value::Null), value);
+            crate::json::merge(platform.values.entry(key).or_insert(Value::Null), value);
         }
         platform
     }

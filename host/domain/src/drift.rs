@@ -1,6 +1,5 @@
 //! `spec.driftDetection`: which differences between a release and its live objects count, and which may be undone.
 
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use serde_json::Value;
@@ -8,6 +7,7 @@ use serde_json::Value;
 use crate::catalogue::text;
 use crate::grant::matches_glob;
 use crate::identity::ObjectRef;
+use crate::json::{Difference, KeyOrder, TreeDiff};
 use crate::reason::Code;
 use crate::release::conflict::{self, Rule, Settlement, qualified_kind};
 use crate::release::{Directives, Ownership, ReleaseObject, ResourcePolicy};
@@ -210,28 +210,25 @@ pub fn expected(ReleaseObject { target, object, .. }: &ReleaseObject) -> Option<
 #[must_use]
 pub fn edited_fields(target: &ObjectRef, live: &Value, applied: &Value, rules: &[Rule]) -> Vec<String> {
     let mut fields = Vec::new();
-    compare("", live, applied, &mut fields);
+    let diff = TreeDiff { key_order: KeyOrder::Sorted, descend: is_compared_by_member };
+    diff.for_each(live, applied, |difference| {
+        let path = difference.path.by_name();
+        if !difference.is_only_null() && !NOT_COMPARED.contains(&path.as_str()) {
+            fields.push(path);
+        }
+    });
     let settlement = |field: &str| rules.iter().find(|it| it.is_about(target, field)).map(|it| it.settlement);
     fields.retain(|field| settlement(field) != Some(Settlement::Yield));
     fields
 }
 
-fn compare(path: &str, live: &Value, applied: &Value, fields: &mut Vec<String>) {
-    match (live, applied) {
-        _ if live == applied || NOT_COMPARED.contains(&path) => {}
-        (Value::Object(_) | Value::Null, Value::Object(map)) if !map.is_empty() => {
-            let keys = BTreeSet::from_iter(map.keys().chain(live.as_object().into_iter().flat_map(|it| it.keys())));
-            keys.into_iter().for_each(|key| compare(&format!("{path}.{key}"), &live[key], &applied[key], fields));
-        }
-        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
-            for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                // As in the paths of field conflicts.
-                let key = new.get("name").map_or_else(|| index.to_string(), |name| format!("name={name}"));
-                compare(&format!("{path}[{key}]"), old, new, fields);
-            }
-        }
-        _ => fields.push(path.to_owned()),
-    }
+/// Whether an edit is reported for each key or item. That includes a deleted map, because rules name its fields.
+fn is_compared_by_member(difference: &Difference<'_>) -> bool {
+    let has_members = match (difference.before_or_null(), difference.after_or_null()) {
+        (Value::Object(_) | Value::Null, Value::Object(applied)) => !applied.is_empty(),
+        _ => difference.has_lists_of_equal_length(),
+    };
+    has_members && !NOT_COMPARED.contains(&difference.path.by_name().as_str())
 }
 
 /// Whether undoing an edit would delete PVCs, which needs approval: it scales down a StatefulSet with `whenScaled: Delete`.

@@ -37,6 +37,8 @@ pub mod identity;
 pub mod input;
 #[doc(hidden)]
 pub mod install;
+#[doc(hidden)]
+pub mod json;
 pub mod leftovers;
 pub mod limits;
 pub mod metrics;

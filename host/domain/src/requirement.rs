@@ -202,7 +202,7 @@ impl Platform {
         let mut root = serde_json::Value::Object(self.values.clone());
         // Deckhouse writes it without the `v` of `.Capabilities.KubeVersion`.
         let kube_version = kube_version.strip_prefix('v').unwrap_or(kube_version);
-        crate::values::merge(&mut root, &serde_json::json!({"discovery": {"kubernetesVersion": kube_version}}));
+        crate::json::merge(&mut root, &serde_json::json!({"discovery": {"kubernetesVersion": kube_version}}));
         if let Some(version) = &self.deckhouse_version {
             root["deckhouseVersion"] = format!("v{version}").into();
         }

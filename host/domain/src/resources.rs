@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::event::Failure;
+use crate::json::merge;
 use crate::reason::Code;
 use crate::release::Rendered;
-use crate::values::merge;
 
 const SCALE_DISABLED: &str = "packages.deckhouse.io/scale-disabled";
 const SCALE_DOWN_DISABLED: &str = "packages.deckhouse.io/scale-down-disabled";

@@ -22,7 +22,8 @@ use serde_json::{Map, Value};
 
 pub use self::rule::Expression;
 use self::rule::RuleTree;
-use crate::package::document::{Document, join, on_deep_stack, push};
+use crate::json::pointer::push;
+use crate::package::document::{Document, join, on_deep_stack};
 use crate::package::{Problem, nearest};
 use crate::reason::Code;
 

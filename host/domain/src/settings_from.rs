@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use crate::event::Failure;
 use crate::identity::{Gvk, ObjectRef};
+use crate::json::merge;
 use crate::package::document::{Document, join};
 use crate::reason::Code;
 use crate::sensitive::REDACTED;
-use crate::values::merge;
 
 /// The field of an Application.
 pub const SETTINGS_FROM: &str = "spec.settingsFrom";

@@ -23,6 +23,7 @@ use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
 pub use self::helm::{helm_overrides, without_hook_keys};
+use crate::json::merge;
 use crate::module::values_key;
 use crate::package::document::{join, segments};
 use crate::package::{Package, PackageType, Problem, hex, kind};
@@ -214,7 +215,7 @@ pub fn compute(
     patches.without_outdated(&settings).as_ref().unwrap_or(patches).apply(&mut values);
     if package.uses_helm_values() {
         // The user may have set a value since a hook did.
-        helm::apply_settings(&mut values, &settings);
+        json_patch::merge(&mut values, &settings);
     }
     let old = previous.map(|previous| &*previous.values);
     let old_own = old.filter(|_| is_module(package)).map(without_global);
@@ -265,7 +266,7 @@ pub fn effective_settings(
 fn base(package: &Package, written: &Value, settings: &Value) -> Result<Value, Vec<Problem>> {
     let mut values = static_values(package);
     if package.uses_helm_values() {
-        helm::apply_settings(&mut values, settings);
+        json_patch::merge(&mut values, settings);
     } else if let Some(schema) = package.settings_schema.as_ref().filter(|_| is_module(package)) {
         if written.is_object() {
             merge(&mut values, written);
@@ -320,23 +321,6 @@ pub fn for_module_templates(name: &str, mut values: Value, global: Value) -> Val
         root.entry(values_key(name)).or_insert(own);
     }
     values
-}
-
-/// Merges objects, and replaces everything else.
-pub(crate) fn merge(below: &mut Value, above: &Value) {
-    match (below, above) {
-        (Value::Object(below), Value::Object(above)) => {
-            for (key, value) in above {
-                match below.get_mut(key) {
-                    Some(member) => merge(member, value),
-                    None => {
-                        below.insert(key.clone(), value.clone());
-                    }
-                }
-            }
-        }
-        (below, above) => *below = above.clone(),
-    }
 }
 
 fn check(package: &Package, values: &Value, old: Option<&Value>, values_bytes: u64) -> Result<(), Vec<Problem>> {

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::json::{Selector, SelectorMatch};
 use barbless_domain::release::{PodFailures, failures_allowed};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::request::{label, metadata};
 
@@ -45,46 +46,21 @@ pub(super) fn runs_pods(kind: &str) -> bool {
     matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet" | "ReplicationController" | "Job")
 }
 
-/// Which Pods belong to a workload.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Selector {
-    labels: Map<String, Value>,
-    expressions: Vec<Value>,
+/// The selector of a live workload; nothing if it has none, or one that selects everything.
+pub(super) fn selector_of(workload: &Value) -> Option<Selector> {
+    let selector = workload.pointer("/spec/selector")?;
+    if selector.get("matchLabels").is_none() && selector.get("matchExpressions").is_none() {
+        // A ReplicationController has the labels themselves.
+        return Selector::of_map(selector);
+    }
+    Some(Selector::parse(selector)).filter(|it| !it.is_empty())
 }
 
-impl Selector {
-    /// The selector of a live workload; nothing if it has none, or one that selects everything.
-    pub(super) fn of(workload: &Value) -> Option<Self> {
-        let selector = workload.pointer("/spec/selector")?.as_object()?;
-        let labels = match selector.get("matchLabels") {
-            Some(labels) => labels.as_object()?.clone(),
-            None if selector.contains_key("matchExpressions") => Map::new(),
-            // A ReplicationController has the labels themselves.
-            None => selector.clone(),
-        };
-        let expressions = selector.get("matchExpressions").and_then(Value::as_array).cloned().unwrap_or_default();
-        (!labels.is_empty() || !expressions.is_empty()).then_some(Self { labels, expressions })
-    }
-
-    /// Whether a Pod is selected.
-    pub(super) fn matches(&self, pod: &Value) -> bool {
-        let label = |key: &str| pod.get("metadata")?.get("labels")?.get(key)?.as_str();
-        let listed = |expression: &Value, value: &str| {
-            let values = expression.get("values").and_then(Value::as_array);
-            values.is_some_and(|values| values.iter().any(|entry| entry.as_str() == Some(value)))
-        };
-        self.labels.iter().all(|(key, value)| label(key) == value.as_str())
-            && self.expressions.iter().all(|expression| {
-                let text = |field: &str| expression.get(field).and_then(Value::as_str).unwrap_or_default();
-                let value = label(text("key"));
-                match text("operator") {
-                    "In" => value.is_some_and(|value| listed(expression, value)),
-                    "NotIn" => !value.is_some_and(|value| listed(expression, value)),
-                    "Exists" => value.is_some(),
-                    "DoesNotExist" => value.is_none(),
-                    _ => false,
-                }
-            })
+/// Whether a Pod belongs to a workload. An unknown operator selects nothing, so that other Pods cannot fail a release.
+pub(super) fn selects(selector: &Selector, pod: &Value) -> bool {
+    match selector.evaluate(&pod["metadata"]["labels"]) {
+        SelectorMatch::Yes => true,
+        SelectorMatch::No | SelectorMatch::UnknownOperator => false,
     }
 }
 
@@ -269,11 +245,12 @@ mod tests {
             (json!({"matchExpressions": [{"key": "tier", "operator": "NotIn", "values": ["front"]}]}), Some(false)),
             (json!({"matchExpressions": [{"key": "x", "operator": "DoesNotExist"}]}), Some(true)),
             (json!({"matchExpressions": [{"key": "x", "operator": "Exists"}]}), Some(false)),
+            (json!({"matchExpressions": [{"key": "tier", "operator": "Gt"}]}), Some(false)),
             (json!({"app": "web"}), Some(true)),
             (json!({}), None),
         ];
         for (selector, expected) in cases {
-            let found = Selector::of(&json!({"spec": {"selector": selector}})).map(|it| it.matches(&pod));
+            let found = selector_of(&json!({"spec": {"selector": selector}})).map(|it| selects(&it, &pod));
             assert_eq!(found, expected, "{selector}");
         }
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::json::Selector;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{Readiness, StepId};
 use futures::StreamExt;
@@ -18,7 +19,7 @@ use serde_json::Value;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::pods::{Failures, PodTrouble, Selector, runs_pods, troubles};
+use super::pods::{Failures, PodTrouble, runs_pods, selector_of, selects, troubles};
 use super::{Progress, Run};
 use crate::request::{label, metadata};
 use crate::watch::{WatchEvent, WatchSpec};
@@ -182,7 +183,7 @@ impl<'a> Waiter<'a> {
             self.watch_pods(&wanted.target.namespace);
             let seen = wanted.seen.as_ref().unwrap_or(&Value::Null);
             self.failures.entry(wanted.target.clone()).or_insert_with(|| Failures::new(seen, wanted.is_created));
-            if let Some(selector) = wanted.seen.as_ref().and_then(Selector::of) {
+            if let Some(selector) = wanted.seen.as_ref().and_then(selector_of) {
                 self.selectors.insert(wanted.target.clone(), selector);
                 self.look_at_all();
             }
@@ -403,7 +404,7 @@ impl<'a> Waiter<'a> {
         if let Verdict::Pending(_) = verdict
             && hangs_on_pods(wanted)
             && let Some(object) = object.filter(|_| !deleted)
-            && let Some(selector) = Selector::of(object)
+            && let Some(selector) = selector_of(object)
         {
             self.selectors.insert(reference.clone(), selector);
             if let Some(failures) = self.failures.get_mut(&reference) {
@@ -509,7 +510,7 @@ impl<'a> Waiter<'a> {
         let owners = self
             .selectors
             .iter()
-            .filter(|(workload, selector)| workload.namespace == namespace && selector.matches(pod));
+            .filter(|(workload, selector)| workload.namespace == namespace && selects(selector, pod));
         let owners: Vec<ObjectRef> = owners.map(|(target, _)| target.clone()).collect();
         for workload in owners {
             let now = Instant::now();

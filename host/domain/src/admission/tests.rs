@@ -28,7 +28,7 @@ fn facts(requirements: &str) -> Facts {
 
 fn application(patch: &Value) -> Value {
     let mut object = json!({"metadata": {"namespace": "n", "name": "a"}, "spec": {"packageName": "shop", "packageVersion": "v1.0.0"}});
-    crate::values::merge(&mut object, patch);
+    crate::json::merge(&mut object, patch);
     object
 }
 
@@ -133,7 +133,7 @@ fn a_request_that_starts_or_changes_an_adoption_needs_access_to_the_release() {
     let with = |annotations: Value| json!({"metadata": {"annotations": annotations}});
     let and = |base: &Value, more: Value| {
         let mut all = base.clone();
-        crate::values::merge(&mut all, &more);
+        crate::json::merge(&mut all, &more);
         all
     };
     let (none, pending) = (json!({}), with(json!({TAKE_OVER: "true"})));

@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::selector::Identity;
 use super::strategic_merge;
 use crate::event::Failure;
+use crate::json::{KeyOrder, TreeDiff};
 use crate::operation::{Action, Operation, OperationResult};
-use crate::package::document::join;
 use crate::reason::Code;
 use crate::release::Rendered;
 
@@ -306,8 +306,7 @@ pub fn commit(objects: &mut Vec<Rendered>, mut edits: Edits, by: &str) -> Vec<Ch
                 false
             }
             Some(Some(new)) => {
-                let mut fields = Vec::new();
-                differing_fields(&rendered.object, &new, "", &mut fields);
+                let fields = differing_fields(&rendered.object, &new);
                 changes.push(change(&new, Effect::Changed(fields)));
                 rendered.object = new;
                 true
@@ -321,20 +320,15 @@ pub fn commit(objects: &mut Vec<Rendered>, mut edits: Edits, by: &str) -> Vec<Ch
     changes
 }
 
-fn differing_fields(old: &Value, new: &Value, pointer: &str, fields: &mut Vec<String>) {
-    match (old, new) {
-        _ if old == new || fields.len() > FIELDS_MAX => {}
-        (Value::Object(before), Value::Object(after)) => {
-            for key in after.keys().chain(before.keys().filter(|key| !after.contains_key(*key))) {
-                differing_fields(&old[key], &new[key], &join(pointer, key), fields);
-            }
-        }
-        (Value::Array(before), Value::Array(after)) if before.len() == after.len() => {
-            for (index, (old, new)) in before.iter().zip(after).enumerate() {
-                differing_fields(old, new, &format!("{pointer}/{index}"), fields);
-            }
-        }
-        _ if fields.len() == FIELDS_MAX => fields.push("…".to_owned()),
-        _ => fields.push(crate::package::dotted(pointer)),
-    }
+fn differing_fields(old: &Value, new: &Value) -> Vec<String> {
+    let diff =
+        TreeDiff { key_order: KeyOrder::RemovedLast, descend: |it| it.has_maps() || it.has_lists_of_equal_length() };
+    let mut fields = Vec::new();
+    diff.for_each(old, new, |difference| match fields.len() {
+        _ if difference.is_only_null() => {}
+        0..FIELDS_MAX => fields.push(crate::package::dotted(&difference.path.pointer())),
+        FIELDS_MAX => fields.push("…".to_owned()),
+        _ => {}
+    });
+    fields
 }

@@ -4,6 +4,9 @@ use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::hook::LabelOperator;
+use crate::json::{self, SelectorMatch, SelectorOperator, SelectorRequirement};
+
 /// Bytes of one compiled pattern.
 const PATTERN_BYTES: usize = 256 * 1024;
 
@@ -57,17 +60,8 @@ impl<'a> Identity<'a> {
 #[derive(Debug)]
 pub(super) struct Selector {
     patterns: Vec<Option<Regex>>,
-    labels: Vec<Requirement>,
-    annotations: Vec<Requirement>,
-}
-
-/// One term of a label selector.
-#[derive(Debug)]
-struct Requirement {
-    key: String,
-    /// `None` for any value.
-    values: Option<Vec<String>>,
-    is_negated: bool,
+    labels: json::Selector,
+    annotations: json::Selector,
 }
 
 impl Selector {
@@ -83,7 +77,7 @@ impl Selector {
                 .map_err(|_| format!("target.{field} is not a valid regular expression; `.*` is any text"))
         });
         let terms =
-            |field: &str, text| requirements(text).ok_or_else(|| format!("target.{field} is not a label selector"));
+            |field: &str, text| parse_selector(text).ok_or_else(|| format!("target.{field} is not a label selector"));
         Ok(Self {
             patterns: patterns.collect::<Result<_, _>>()?,
             labels: terms("labelSelector", label_selector)?,
@@ -94,47 +88,51 @@ impl Selector {
     pub(super) fn matches(&self, object: &Value, default_namespace: &str) -> bool {
         let Identity { group, version, kind, name, namespace } = Identity::of(object, default_namespace);
         let mut texts = self.patterns.iter().zip([group, version, kind, name, namespace]);
-        let holds = |terms: &[Requirement], map: &str| terms.iter().all(|it| it.holds(&object["metadata"][map]));
+        let holds =
+            |selector: &json::Selector, map: &str| selector.evaluate(&object["metadata"][map]) == SelectorMatch::Yes;
         texts.all(|(pattern, text)| pattern.as_ref().is_none_or(|it| it.is_match(text)))
             && holds(&self.labels, "labels")
             && holds(&self.annotations, "annotations")
     }
 }
 
-impl Requirement {
-    fn parse(term: &str) -> Option<Self> {
-        let (key, values, is_negated) =
-            if let Some((head, list)) = term.strip_suffix(')').and_then(|it| it.split_once('(')) {
-                let (key, operator) = head.trim().split_once(' ')?;
-                let is_negated = [("in", false), ("notin", true)].iter().find(|(word, _)| *word == operator.trim())?.1;
-                (key, Some(Vec::from_iter(list.split(','))), is_negated)
-            } else if let Some((key, value)) = term.split_once("!=") {
-                (key, Some(vec![value]), true)
-            } else if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
-                (key, Some(vec![value]), false)
-            } else {
-                (term.strip_prefix('!').unwrap_or(term), None, term.starts_with('!'))
-            };
-        let is_word = |text: &str| text.trim().chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c));
-        let is_valid = !key.trim().is_empty() && is_word(key) && values.iter().flatten().all(|it| is_word(it));
-        let values = values.map(|all| all.into_iter().map(|it| it.trim().to_owned()).collect());
-        is_valid.then(|| Self { key: key.trim().to_owned(), values, is_negated })
-    }
-
-    fn holds(&self, map: &Value) -> bool {
-        let is_listed = |value: &Value| self.values.as_ref().is_none_or(|all| all.iter().any(|it| value == it));
-        map.get(&self.key).is_some_and(is_listed) != self.is_negated
-    }
-}
-
-fn requirements(selector: &str) -> Option<Vec<Requirement>> {
+/// Reads a selector in the syntax of `kubectl --selector`.
+fn parse_selector(selector: &str) -> Option<json::Selector> {
     if selector.trim().is_empty() {
-        return Some(Vec::new());
+        return Some(json::Selector::default());
     }
     let mut is_in_list = false;
     let terms = selector.split(|c| {
         is_in_list = c == '(' || (is_in_list && c != ')');
         c == ',' && !is_in_list
     });
-    terms.map(|term| Requirement::parse(term.trim())).collect()
+    let expressions = terms.map(|term| parse_requirement(term.trim())).collect::<Option<_>>()?;
+    Some(json::Selector { expressions, ..json::Selector::default() })
+}
+
+fn parse_requirement(term: &str) -> Option<SelectorRequirement> {
+    let (key, operator, values) = if let Some((head, list)) = term.strip_suffix(')').and_then(|it| it.split_once('(')) {
+        let (key, operator) = head.trim().split_once(' ')?;
+        let operator = match operator.trim() {
+            "in" => LabelOperator::In,
+            "notin" => LabelOperator::NotIn,
+            _ => return None,
+        };
+        (key, operator, Vec::from_iter(list.split(',')))
+    } else if let Some((key, value)) = term.split_once("!=") {
+        (key, LabelOperator::NotIn, vec![value])
+    } else if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
+        (key, LabelOperator::In, vec![value])
+    } else if let Some(key) = term.strip_prefix('!') {
+        (key, LabelOperator::DoesNotExist, Vec::new())
+    } else {
+        (term, LabelOperator::Exists, Vec::new())
+    };
+    let is_word = |text: &str| text.trim().chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c));
+    let is_valid = !key.trim().is_empty() && is_word(key) && values.iter().all(|it| is_word(it));
+    is_valid.then(|| SelectorRequirement {
+        key: key.trim().to_owned(),
+        operator: SelectorOperator::Known(operator),
+        values: values.iter().map(|it| it.trim().to_owned()).collect(),
+    })
 }

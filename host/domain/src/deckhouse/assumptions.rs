@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use super::images::platform_digests;
 use crate::catalogue::repository::camel_case;
+use crate::json::merge;
 use crate::module::values_key;
 use crate::package::Package;
 use crate::requirement::{Constraint, ModuleRequirement, Platform};
-use crate::values::merge;
 
 /// The platform value that turns on [`super::overrides::fill_examples`].
 pub(super) const USE_EXAMPLES: &str = "useExampleValues";

@@ -6,9 +6,10 @@
 use serde_json::{Map, Value, json};
 
 use crate::catalogue::repository::{camel_case, package_root};
+use crate::json::merge;
 use crate::module::values_key;
 use crate::package::Package;
-use crate::values::{GLOBAL, merge};
+use crate::values::GLOBAL;
 
 /// `.Application.Package` or `.Module.Package`. `registry` is that of the package's repository.
 #[must_use]

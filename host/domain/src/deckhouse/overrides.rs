@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
+use crate::json::{merge, merge_maps};
 use crate::limits::GuestLimits;
 use crate::module::values_key;
 use crate::package::{Package, Problem};
 use crate::requirement::Platform;
 use crate::schema::Schema;
-use crate::values::{self, Computed, Patches, merge};
+use crate::values::{self, Computed, Patches};
 
 /// Computes a module's documents from values as one would give them to Helm: at the root or below the module's key,
 /// settings together with what hooks would set.
@@ -23,7 +24,7 @@ pub fn compute(package: &Package, mut given: Map<String, Value>) -> Result<Compu
     let is_section = !is_setting(&key) && !declares(&package.values_schema, &key);
     if is_section && let Some(Value::Object(section)) = given.get(&key).cloned() {
         given.remove(&key);
-        merge_into(&mut given, section);
+        merge_maps(&mut given, section);
     }
     // Deckhouse adds this value and its schema by itself.
     let registry = if is_setting("registry") { None } else { given.remove("registry") };
@@ -33,8 +34,8 @@ pub fn compute(package: &Package, mut given: Map<String, Value>) -> Result<Compu
     });
     let mut package = package.clone();
     match package.static_values.get_mut(&key) {
-        Some(Value::Object(section)) if is_section => merge_into(section, internal),
-        _ => merge_into(&mut package.static_values, internal),
+        Some(Value::Object(section)) if is_section => merge_maps(section, internal),
+        _ => merge_maps(&mut package.static_values, internal),
     }
     let bytes = GuestLimits::default().values_bytes;
     let mut computed = values::compute(&package, &settings.into(), &Patches::EMPTY, None, bytes)?;
@@ -43,12 +44,6 @@ pub fn compute(package: &Package, mut given: Map<String, Value>) -> Result<Compu
         computed.digest = values::digest(&computed.values);
     }
     Ok(computed)
-}
-
-fn merge_into(below: &mut Map<String, Value>, above: Map<String, Value>) {
-    for (key, value) in above {
-        merge(below.entry(key).or_insert(Value::Null), &value);
-    }
 }
 
 /// Fills missing values below `internal` with the first of their `x-examples`, in place of hooks that cannot run.

@@ -75,7 +75,7 @@ impl PackageSource {
         });
         let mut written = self.package_yaml()?;
         if !written.value.is_null() {
-            crate::values::merge(&mut manifest, &written.value);
+            crate::json::merge(&mut manifest, &written.value);
         }
         written.value = manifest;
         Manifest::of_document(&written)

@@ -11,6 +11,8 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Vis
 use serde_json::{Map, Number, Value};
 use serde_saphyr::{DuplicateKeyPolicy, Options, Spanned};
 
+use crate::json::merge_owned;
+use crate::json::pointer::push;
 use crate::package::Problem;
 use crate::reason::Code;
 
@@ -81,7 +83,7 @@ impl Document {
                 // The caller reports the wrong type; a later document must not hide it.
                 return Ok(Self { value, ..document });
             }
-            merge(&mut document.value, value);
+            merge_owned(&mut document.value, value);
         }
         Ok(document)
     }
@@ -215,18 +217,6 @@ pub fn unicode_space(text: &str) -> Option<String> {
     })
 }
 
-/// Merges maps recursively. Any other value, including `null`, replaces the earlier one.
-fn merge(earlier: &mut Value, later: Value) {
-    match (earlier, later) {
-        (Value::Object(earlier), Value::Object(later)) => {
-            for (key, value) in later {
-                merge(earlier.entry(key).or_insert(Value::Null), value);
-            }
-        }
-        (earlier, later) => *earlier = later,
-    }
-}
-
 /// Bytes of stack for recursive parsers and evaluators. The hungriest is that of CEL, with some 200 KB for an open bracket
 /// and 40 KB for a link of a chain in a build without optimisation: with the bounds that rules have, 13 MB. Only what is
 /// touched is ever used.
@@ -245,18 +235,6 @@ fn place(location: serde_saphyr::Location) -> Place {
 fn plain(message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     line.trim_start_matches("error: ").trim_end_matches('.').to_owned()
-}
-
-/// Appends an escaped segment to a JSON pointer.
-pub(crate) fn push(pointer: &mut String, segment: &str) {
-    pointer.push('/');
-    for character in segment.chars() {
-        match character {
-            '~' => pointer.push_str("~0"),
-            '/' => pointer.push_str("~1"),
-            other => pointer.push(other),
-        }
-    }
 }
 
 /// A JSON pointer with one more segment.

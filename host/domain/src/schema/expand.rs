@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::pattern::to_ecmascript;
-use crate::package::document::{Document, push, segments};
+use crate::json::pointer::push;
+use crate::package::document::{Document, segments};
 use crate::package::{Problem, kind, nearest};
 use crate::reason::Code;
 

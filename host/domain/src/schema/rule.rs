@@ -14,8 +14,9 @@ use kube_cel::cel::{Context, Program, Value as CelValue};
 use serde_json::Value;
 
 use super::one_line;
+use crate::json::pointer::push;
 use crate::package::Problem;
-use crate::package::document::{Document, join, on_deep_stack, push};
+use crate::package::document::{Document, join, on_deep_stack};
 use crate::reason::Code;
 
 /// Vendor extension with the rules.

@@ -3,17 +3,18 @@
 //! Hooks see one document: `values.yaml`, the settings and their own changes. Templates do not get that document. They
 //! get the overrides alone, as from `helm install -f`, so that Helm's rules for nulls, subcharts and globals apply.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
+use crate::json::{merge, merge_patch_between};
 use crate::package::Package;
 
 /// What the settings and hooks override in a chart's values. `values` is the document that hooks see.
 #[must_use]
 pub fn helm_overrides(package: &Package, settings: &Value, values: &Value) -> Value {
     let mut before_hooks = Value::Object(package.static_values.clone());
-    apply_settings(&mut before_hooks, settings);
-    let mut overrides = difference(&before_hooks, values);
-    super::merge(&mut overrides, settings);
+    json_patch::merge(&mut before_hooks, settings);
+    let mut overrides = merge_patch_between(&before_hooks, values);
+    merge(&mut overrides, settings);
     overrides
 }
 
@@ -27,37 +28,12 @@ pub fn without_hook_keys(package: &Package, settings: &Value, mut overrides: Val
     overrides
 }
 
-/// Applies settings as a JSON merge patch (RFC 7396): a null removes a key.
-pub(super) fn apply_settings(values: &mut Value, settings: &Value) {
-    let Some(settings) = settings.as_object() else { return values.clone_from(settings) };
-    let mut members = match values.take() {
-        Value::Object(members) => members,
-        _ => Map::new(),
-    };
-    for (key, setting) in settings {
-        match setting {
-            Value::Null => drop(members.remove(key)),
-            _ => apply_settings(members.entry(key).or_insert(Value::Null), setting),
-        }
-    }
-    *values = Value::Object(members);
-}
-
 /// Whether the settings decide the value at this path, or a part of it.
 pub(super) fn is_set(settings: &Value, path: &[String]) -> bool {
     match (settings, path) {
         (Value::Object(members), [key, rest @ ..]) => members.get(key).is_some_and(|it| is_set(it, rest)),
         _ => true,
     }
-}
-
-/// The merge patch that leads from one document to another.
-fn difference(before: &Value, after: &Value) -> Value {
-    let (Value::Object(before), Value::Object(after)) = (before, after) else { return after.clone() };
-    let removed = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), Value::Null));
-    let changed = after.iter().filter(|(key, value)| before.get(*key) != Some(value));
-    let changed = changed.map(|(key, value)| (key.clone(), difference(before.get(key).unwrap_or(&Value::Null), value)));
-    Value::Object(removed.chain(changed).collect())
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::Reply;
 use crate::event::Failure;
-use crate::package::document::join;
+use crate::json::{KeyOrder, TreeDiff};
 use crate::reason::Code;
 
 /// What became of a request.
@@ -39,8 +39,7 @@ impl Response {
     pub fn of(reply: Reply, before: &Value) -> Self {
         match reply {
             Reply::Allow { warnings, object } => {
-                let mut patch = Vec::new();
-                object.inspect(|after| difference("", before, after, &mut patch));
+                let patch = object.map(|after| patch_between(before, &after)).unwrap_or_default();
                 Self::Allowed { warnings, patch }
             }
             Reply::Deny(message) => Self::Denied(message),
@@ -99,19 +98,20 @@ impl Response {
 /// Below a path of this length a value is replaced whole: each step repeats its path.
 const PATH_BYTES: usize = 128;
 
-fn difference(path: &str, before: &Value, after: &Value, patch: &mut Vec<Value>) {
-    match (before, after) {
-        _ if before == after => {}
-        (Value::Object(before), Value::Object(after)) if path.len() < PATH_BYTES => {
-            let gone = before.keys().filter(|key| !after.contains_key(*key));
-            patch.extend(gone.map(|key| json!({"op": "remove", "path": join(path, key)})));
-            for (key, value) in after {
-                match before.get(key) {
-                    Some(old) => difference(&join(path, key), old, value, patch),
-                    None => patch.push(json!({"op": "add", "path": join(path, key), "value": value})),
-                }
-            }
-        }
-        _ => patch.push(json!({"op": "replace", "path": path, "value": after})),
-    }
+/// The steps of a JSON patch that leads from one object to another. Lists are replaced whole.
+fn patch_between(before: &Value, after: &Value) -> Vec<Value> {
+    let diff = TreeDiff {
+        key_order: KeyOrder::RemovedFirst,
+        descend: |it| it.has_maps() && it.path.pointer().len() < PATH_BYTES,
+    };
+    let mut patch = Vec::new();
+    diff.for_each(before, after, |difference| {
+        let path = difference.path.pointer();
+        patch.push(match (difference.before, difference.after) {
+            (_, None) => json!({"op": "remove", "path": path}),
+            (None, Some(value)) => json!({"op": "add", "path": path, "value": value}),
+            (Some(_), Some(value)) => json!({"op": "replace", "path": path, "value": value}),
+        });
+    });
+    patch
 }

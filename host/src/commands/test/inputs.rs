@@ -8,6 +8,7 @@ use barbless_domain::hook::{
     RENDERED_SNAPSHOT, Stage, Trigger,
 };
 use barbless_domain::identity::Gvk;
+use barbless_domain::json::{KeyOrder, SelectorMatch, SelectorRequirement, TreeDiff};
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
 use barbless_domain::reason::Code;
@@ -98,26 +99,20 @@ fn values_of(case: &Case, trial: &HookTestRunner) -> Result<Values, (&'static st
     if let Some(global) = case.values.get(barbless_domain::values::GLOBAL).filter(|_| trial.instance().is_module) {
         base = base.with_global(global.clone());
     }
-    let mut changes = Vec::new();
-    changes_to(&base.computed().values, &case.values, String::new(), &mut changes);
+    let changes = changes_to(&base.computed().values, &case.values);
     base.apply_changes(EARLIER_HOOKS, &changes).map_err(|problems| ("values", problems))
 }
 
 /// What hooks must have set so that the values have all of this.
-fn changes_to(values: &Value, wanted: &Value, pointer: String, changes: &mut Vec<ValuesChange>) {
-    match (values, wanted) {
-        (Value::Object(members), Value::Object(wanted)) => {
-            for (key, wanted) in wanted {
-                let pointer = join(&pointer, key);
-                match members.get(key) {
-                    Some(member) => changes_to(member, wanted, pointer, changes),
-                    None => changes.push(ValuesChange { pointer, value: Some(wanted.clone()) }),
-                }
-            }
+fn changes_to(values: &Value, wanted: &Value) -> Vec<ValuesChange> {
+    let diff = TreeDiff { key_order: KeyOrder::Sorted, descend: |it| it.has_maps() };
+    let mut changes = Vec::new();
+    diff.for_each(values, wanted, |difference| {
+        if let Some(value) = difference.after {
+            changes.push(ValuesChange { pointer: difference.path.pointer(), value: Some(value.clone()) });
         }
-        (values, wanted) if values == wanted => {}
-        (_, wanted) => changes.push(ValuesChange { pointer, value: Some(wanted.clone()) }),
-    }
+    });
+    changes
 }
 
 /// Why a hook runs if nobody says it: for its first binding.
@@ -292,36 +287,29 @@ fn unselected(binding: &KubernetesBinding, object: &Value, namespace: Option<&st
     if !binding.name_selector.is_empty() && !binding.name_selector.iter().any(|wanted| wanted == name) {
         return Some(format!("its name is '{name}', not one of: {}", binding.name_selector.join(", ")));
     }
-    let label =
-        |key: &str| object.pointer("/metadata/labels").and_then(|labels| labels.get(key)).and_then(Value::as_str);
-    unlabelled(binding.label_selector.as_ref(), label).or_else(|| {
+    unlabelled(binding.label_selector.as_ref(), &object["metadata"]["labels"]).or_else(|| {
         let unmet = binding.field_selector.iter().find(|field| !field_holds(field, object))?;
         let FieldRequirement { field, equals, value } = unmet;
         Some(format!("{field} must {}be '{value}'", if *equals { "" } else { "not " }))
     })
 }
 
-fn unlabelled<'o>(selector: Option<&LabelSelector>, label: impl Fn(&str) -> Option<&'o str>) -> Option<String> {
+fn unlabelled(selector: Option<&LabelSelector>, labels: &Value) -> Option<String> {
     let selector = selector?;
-    for (key, value) in &selector.match_labels {
-        if label(key) != Some(value) {
-            return Some(format!("its label {key} is not '{value}'"));
-        }
+    if let Some((key, value)) = selector.match_labels.iter().find(|(key, value)| labels[key] != *value) {
+        return Some(format!("its label {key} is not '{value}'"));
     }
-    for one in &selector.match_expressions {
-        let found = label(&one.key);
-        let is_one_of = found.is_some_and(|found| one.values.iter().any(|value| value == found));
-        let (holds, words) = match one.operator {
-            LabelOperator::In => (is_one_of, "must be one of the values"),
-            LabelOperator::NotIn => (!is_one_of, "must be none of the values"),
-            LabelOperator::Exists => (found.is_some(), "must exist"),
-            LabelOperator::DoesNotExist => (found.is_none(), "must be absent"),
-        };
-        if !holds {
-            return Some(format!("its label {} {words}", one.key));
-        }
-    }
-    None
+    let unmet = selector.match_expressions.iter().find(|requirement| {
+        let value = labels.get(&requirement.key).filter(|it| it.is_string());
+        SelectorRequirement::from(*requirement).evaluate(value) != SelectorMatch::Yes
+    })?;
+    let words = match unmet.operator {
+        LabelOperator::In => "must be one of the values",
+        LabelOperator::NotIn => "must be none of the values",
+        LabelOperator::Exists => "must exist",
+        LabelOperator::DoesNotExist => "must be absent",
+    };
+    Some(format!("its label {} {words}", unmet.key))
 }
 
 fn field_holds(requirement: &FieldRequirement, object: &Value) -> bool {

@@ -6,9 +6,10 @@ use serde_json::Value;
 
 use super::classes::Adopted;
 use super::references::{CLAIM, References, v1};
-use super::selector::{Labels, Selector, has_labels};
+use super::selector::{has_labels, may_select};
 use super::{Rule, instance_of, is_own, items, text};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::json::{Labels, Selector};
 use crate::release::HOOK_ANNOTATION;
 
 /// Owner references that are followed from one object.
@@ -100,11 +101,11 @@ impl Search {
         let name = text(&object["metadata"]["name"]);
         match self {
             Self::Adopts(adopted, selector) => {
-                selector.matches(object)
+                may_select(selector, object)
                     && !items(&object["metadata"]["ownerReferences"]).any(|it| it["controller"] == true)
                     && (*adopted != Adopted::NumberedPods || is_numbered(name, &format!("{}-", source.name), ""))
             }
-            Self::Selects(selector) => selector.matches(object),
+            Self::Selects(selector) => may_select(selector, object),
             Self::Claims { names, .. } => names.matches(name),
             Self::Named(_) => true,
         }

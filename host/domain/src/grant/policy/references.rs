@@ -7,10 +7,11 @@ use serde_json::Value;
 use super::classes::{self, Adopted, Check};
 use super::neighbours::{ClaimNames, Search};
 use super::pod_security::{self, containers};
-use super::selector::{Selector, labels};
+use super::selector::is_open;
 use super::{Need, RECORD_KEY_SECRET, Rule, items, text};
 use crate::grant::object::{RECORD_PREFIX, records_named_in};
 use crate::identity::{Gvk, ObjectRef};
+use crate::json::{Selector, labels};
 
 /// The operator's Secrets, which are in its own namespace.
 const HOST_SECRETS: [&str; 2] = [RECORD_KEY_SECRET, "barbless-tls"];
@@ -48,7 +49,7 @@ impl<'a> References<'a> {
             }
             Check::DisruptionSelector if spec["selector"].is_null() => {}
             Check::DisruptionSelector => match Selector::parse(&spec["selector"]) {
-                selector if selector.is_open() => self.require(Rule::AllPods(self.source.namespace.clone())),
+                selector if is_open(&selector) => self.require(Rule::AllPods(self.source.namespace.clone())),
                 selector => self.searches.push(Search::Selects(selector)),
             },
             Check::ClaimTemplates => self.claim_templates(spec),

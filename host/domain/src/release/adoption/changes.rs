@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::json::{KeyOrder, TreeDiff};
 use crate::release::ReleaseObject;
 use crate::release::workload::pod_template;
 
@@ -29,10 +30,10 @@ pub fn disruptive_changes(wanted: &ReleaseObject, of_helm: &Value, live: &Value,
     let [wanted, of_helm, live, after] =
         [&wanted.object, of_helm, live, after].map(|object| object.pointer(root).unwrap_or(&Value::Null));
     let (root, mut lines) = (root.replace('/', "."), BTreeSet::new());
-    compare(&root, live, after, &mut |path, old, new| {
+    compare(&root, live, after, |path, old, new| {
         lines.insert(describe(path, old, new));
     });
-    compare(&root, of_helm, wanted, &mut |path, old, new| {
+    compare(&root, of_helm, wanted, |path, old, new| {
         if new.is_null() {
             lines.insert(describe(path, old, new));
         }
@@ -44,7 +45,7 @@ pub fn disruptive_changes(wanted: &ReleaseObject, of_helm: &Value, live: &Value,
 #[must_use]
 pub fn changed_fields(live: &Value, wanted: &Value) -> Vec<String> {
     let mut paths = Vec::new();
-    compare("", live, wanted, &mut |path, old, new| {
+    compare("", live, wanted, |path, old, new| {
         // The API server omits most zero values.
         let is_omitted =
             old.is_null() && (*new == false || *new == "" || *new == 0 || new.as_array().is_some_and(Vec::is_empty));
@@ -79,19 +80,12 @@ fn describe(path: &str, old: &Value, new: &Value) -> String {
 }
 
 /// Reports every field that differs. Null stands for an absent field.
-fn compare(path: &str, old: &Value, new: &Value, report: &mut dyn FnMut(&str, &Value, &Value)) {
-    match (old, new) {
-        (Value::Object(left), Value::Object(right)) => {
-            for key in left.keys().chain(right.keys()).collect::<BTreeSet<_>>() {
-                compare(&format!("{path}.{key}"), &old[key], &new[key], report);
-            }
+fn compare(root: &str, old: &Value, new: &Value, mut report: impl FnMut(&str, &Value, &Value)) {
+    let diff = TreeDiff { key_order: KeyOrder::Sorted, descend: |it| it.has_maps() || it.has_lists() };
+    diff.for_each(old, new, |difference| {
+        if !difference.is_only_null() {
+            let path = format!("{root}{}", difference.path.by_index());
+            report(&path, difference.before_or_null(), difference.after_or_null());
         }
-        (Value::Array(left), Value::Array(right)) => {
-            for index in 0..left.len().max(right.len()) {
-                compare(&format!("{path}[{index}]"), &old[index], &new[index], report);
-            }
-        }
-        _ if old != new => report(path, old, new),
-        _ => {}
-    }
+    });
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
+use crate::json::merge;
 use crate::package::Package;
-use crate::values::merge;
 
 /// The package and the settings from which the values of an adopted release are computed.
 ///
@@ -17,17 +17,22 @@ pub fn with_helm_values(package: &Arc<Package>, settings: Value, stored: &Map<St
     if stored.is_empty() {
         return (package, settings);
     }
-    let mut merged = Map::new();
+    let mut merged = Value::Object(Map::new());
     if package.uses_helm_values() {
-        merged.clone_from(stored);
+        merged = Value::Object(stored.clone());
     } else {
         let is_setting =
             |key: &String| package.settings_schema.as_ref().is_some_and(|it| it.properties().contains(key));
         let declared = stored.clone().into_iter().filter(|(key, _)| is_setting(key)).collect();
-        merge_patch(&mut merged, &declared);
-        merge_patch(&mut Arc::make_mut(&mut package).static_values, stored);
+        json_patch::merge(&mut merged, &Value::Object(declared));
+        let defaults = &mut Arc::make_mut(&mut package).static_values;
+        let mut patched = Value::Object(std::mem::take(defaults));
+        json_patch::merge(&mut patched, &Value::Object(stored.clone()));
+        // A map that is patched with a map stays one.
+        if let Value::Object(patched) = patched {
+            *defaults = patched;
+        }
     }
-    let mut merged = Value::Object(merged);
     if !settings.is_null() {
         merge(&mut merged, &settings);
     }
@@ -59,22 +64,6 @@ pub fn drop_spent_nulls(merged: &mut Value, stored: &Map<String, Value>, default
             (Some(member), Value::Object(inner)) => drop_spent_nulls(member, inner, &defaults[key]),
             _ => {}
         }
-    }
-}
-
-/// Merges maps; a null removes the key.
-fn merge_patch(target: &mut Map<String, Value>, patch: &Map<String, Value>) {
-    for (key, value) in patch {
-        let merged = match (target.remove(key), value) {
-            (_, Value::Null) => continue,
-            (old, Value::Object(inner)) => {
-                let mut map = if let Some(Value::Object(map)) = old { map } else { Map::new() };
-                merge_patch(&mut map, inner);
-                Value::Object(map)
-            }
-            _ => value.clone(),
-        };
-        target.insert(key.clone(), merged);
     }
 }
 
