@@ -4,12 +4,21 @@ use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::run::RunRecord;
+use barbless_domain::operation::OperationResult;
+use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::progress::Notice;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::printable;
 use barbless_engine::run_store::shown;
 use indicatif::{ProgressBar, ProgressStyle};
+
+/// How the failure in a notice is printed, if it has one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Severity {
+    Error,
+    /// The failure is allowed. Its message is printed with the [`Notice::Failed`], and not with the run before it.
+    Warning,
+}
 
 /// Prints notices.
 #[derive(Debug)]
@@ -63,13 +72,23 @@ impl Ui {
 
     /// Prints a notice of one of several modules and applications.
     pub fn notice_of(&mut self, subject: &str, notice: &Notice) {
-        self.subject = format!("{subject:<20} ");
-        self.notice(notice);
-        self.subject.clear();
+        self.show_of(subject, notice, Severity::Error);
     }
 
     /// Prints a notice.
     pub fn notice(&mut self, notice: &Notice) {
+        self.show(notice, Severity::Error);
+    }
+
+    /// Prints a notice of one of several modules and applications, with the given severity.
+    pub(crate) fn show_of(&mut self, subject: &str, notice: &Notice, severity: Severity) {
+        self.subject = format!("{subject:<20} ");
+        self.show(notice, severity);
+        self.subject.clear();
+    }
+
+    /// Prints a notice with the given severity.
+    pub(crate) fn show(&mut self, notice: &Notice, severity: Severity) {
         match notice {
             Notice::Began { what } => {
                 if let Some(spinner) = &self.spinner {
@@ -83,14 +102,18 @@ impl Ui {
             }
             Notice::Failed { what, failure } => {
                 let mut lines = failure.message.lines();
-                self.line(&format!("├─ ✗ {what}: [{}] {}", failure.reason, lines.next().unwrap_or_default()));
+                let title = match severity {
+                    Severity::Error => format!("✗ {what}"),
+                    Severity::Warning => format!("warning: {what} failed, which allowFailure permits"),
+                };
+                self.line(&format!("├─ {title}: [{}] {}", failure.reason, lines.next().unwrap_or_default()));
                 // The mark in front keeps them from looking like lines of their own.
                 lines.for_each(|line| self.line(&format!("│    {line}")));
                 for (index, line) in failure.hint.iter().flat_map(|hint| hint.lines()).enumerate() {
                     self.line(&format!("│    {:<6}{line}", if index == 0 { "help:" } else { "" }));
                 }
             }
-            Notice::Ran(record) => self.run(record),
+            Notice::Ran(record) => self.run(record, severity),
             Notice::Progress { text } => self.line(&format!("│  · {}", self.known.mask_text(text))),
             Notice::Status(status) => {
                 let summary = &status.summary;
@@ -109,14 +132,17 @@ impl Ui {
         }
     }
 
-    fn run(&self, record: &RunRecord) {
+    fn run(&self, record: &RunRecord, severity: Severity) {
         let secrets = shown::secrets_of(record, false).union(&self.known);
-        let mark = if record.end.is_failure() { "✗ " } else { "" };
+        let is_allowed = severity == Severity::Warning;
+        let mark = if record.end.is_failure() && !is_allowed { "✗ " } else { "" };
         let mut text = format!("├─ {mark}{} hook {}", record.trigger.as_str(), record.hook);
         if record.attempt > 1 {
             text.push_str(&format!(" (attempt {})", record.attempt));
         }
-        if !record.end.is_ok() {
+        if is_allowed {
+            text.push_str(": failed");
+        } else if !record.end.is_ok() {
             text.push_str(&format!(": [{}] {}", record.end.reason(), secrets.mask_text(&record.end.to_string())));
         }
         let micros = record.usage.wall_us;
@@ -125,8 +151,16 @@ impl Ui {
         for line in &record.log {
             self.line(&format!("│  {}", secrets.mask_text(&line.to_string())));
         }
-        for (operation, result) in &record.operations {
-            self.line(&format!("│  {operation}: {}", secrets.mask_text(&result.to_string())));
+        // The warning that follows has the message of the operation that failed the run.
+        let is_explained_later =
+            is_allowed && matches!(record.end, RunEnd::Denied { .. } | RunEnd::OperationRefused { .. });
+        let first_failed = record.operations.iter().position(|(_, it)| matches!(it, OperationResult::Failed { .. }));
+        for (index, (operation, result)) in record.operations.iter().enumerate() {
+            if is_explained_later && first_failed == Some(index) {
+                self.line(&format!("│  {operation}: failed"));
+            } else {
+                self.line(&format!("│  {operation}: {}", secrets.mask_text(&result.to_string())));
+            }
         }
         for change in &record.values {
             // The value may be a secret: only where, never what.

@@ -11,6 +11,7 @@ mod compat;
 mod completions;
 mod connections;
 mod deckhouse;
+mod dev_once;
 mod egress;
 mod fixtures;
 mod gitops;

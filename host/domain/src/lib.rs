@@ -11,6 +11,8 @@ pub mod admission;
 pub mod approval;
 #[doc(hidden)]
 pub mod attachment;
+#[doc(hidden)]
+pub mod blocking;
 pub mod catalogue;
 pub mod configuration;
 pub mod converge;

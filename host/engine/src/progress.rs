@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use barbless_domain::event::Failure;
+use barbless_domain::hook::Trigger;
 use barbless_domain::run::RunRecord;
 use barbless_domain::status::Status;
 use serde::Serialize;
@@ -46,6 +47,12 @@ pub enum Notice {
     },
     /// The status is another one.
     Status(Box<Status>),
+}
+
+/// The `what` of the notices about a hook run.
+#[must_use]
+pub fn describe_hook_run(hook: &str, trigger: &Trigger) -> String {
+    format!("hook '{hook}' ({})", trigger.as_str())
 }
 
 /// Sends notices.

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use barbless_cluster::Cluster;
 use barbless_cluster::crd::ApplicationSpec;
 use barbless_devcluster::{DevCluster, Server};
+use barbless_domain::blocking::blocking_failure;
 use barbless_domain::configuration::Trust;
 use barbless_domain::event::Event;
 use barbless_domain::hook::Trigger;
@@ -30,7 +31,7 @@ use barbless_engine::run_store::RunLog;
 use barbless_engine::setup;
 use serde::Serialize;
 use serde_json::{Value, json};
-use tokio::sync::{broadcast, mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::cli::{Dev, Output};
@@ -42,11 +43,13 @@ use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_cluster, output};
 use leftovers::{everything, leftovers, stateful_sets};
+use notices::NoticeReader;
 use permissions::ManifestWriter;
 
 mod grant;
 mod hooks;
 mod leftovers;
+mod notices;
 mod observe;
 mod permissions;
 pub(crate) mod platform;
@@ -66,6 +69,8 @@ struct Summary {
     version: String,
     runs: usize,
     failed_runs: usize,
+    /// The failed runs that `allowFailure` permits.
+    allowed_failures: usize,
     operations: usize,
     objects: usize,
     /// Unknown if the life ended early.
@@ -90,7 +95,7 @@ struct Session {
     handle: Handle,
     /// Tells the web UI when `handle` is replaced.
     handles: watch::Sender<Handle>,
-    notices: mpsc::Receiver<Notice>,
+    notices: NoticeReader,
     timeout: Duration,
     /// From dev.yaml. `--grants` replaces it.
     dev_grant: Trust,
@@ -107,6 +112,18 @@ impl Session {
     /// The runs of this session.
     fn runs(&self) -> Vec<Arc<RunRecord>> {
         runs_after(&self.services, &self.id, self.earlier)
+    }
+
+    fn show(&mut self, ui: &mut Ui, subject: &str, notice: &Notice) {
+        let severity = self.notices.classify(subject, notice, || Some(self.handle.state()));
+        ui.show(notice, severity);
+    }
+
+    /// Prints what has happened until now.
+    fn show_pending(&mut self, ui: &mut Ui) {
+        for (subject, notice) in self.notices.take_pending() {
+            self.show(ui, &subject, &notice);
+        }
     }
 }
 
@@ -262,7 +279,7 @@ async fn start(
     let platform = LocalPlatform::of_package(&args.package, args.platform.as_deref(), KUBERNETES_VERSION)?.announce();
     let (platform, facts) = watch::channel(platform);
     let notices = Notices::default();
-    let shown = forward(&notices);
+    let shown = NoticeReader::new(&notices);
     // A folder of data is open in one process at a time, so the one that has it goes on at once with what the one before
     // it had begun.
     let owner = match &args.data_dir {
@@ -330,27 +347,6 @@ fn reconcile(
     (handle, AbortOnDropHandle::new(tokio::spawn(observer)))
 }
 
-/// Notices of the one application, in a channel that says when it is behind.
-fn forward(notices: &Notices) -> mpsc::Receiver<Notice> {
-    let mut all = notices.subscribe();
-    let (sender, receiver) = mpsc::channel(1024);
-    tokio::spawn(async move {
-        loop {
-            let notice = match all.recv().await {
-                Ok((_, notice)) => notice,
-                Err(broadcast::error::RecvError::Lagged(lost)) => {
-                    Notice::Progress { text: format!("{lost} lines are not shown: the terminal is too slow") }
-                }
-                Err(broadcast::error::RecvError::Closed) => return,
-            };
-            if sender.send(notice).await.is_err() {
-                return;
-            }
-        }
-    });
-    receiver
-}
-
 /// Install, change, delete. Returns the StatefulSets that existed meanwhile.
 async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec<Value>, Report> {
     wait(session, ui, "installing", is_installed).await?;
@@ -406,29 +402,20 @@ fn is_installed(app: &App) -> bool {
     app.is_idle() && app.status().summary.state == "Ready"
 }
 
-/// Shows what happens until the application is as wanted. A failure that nobody means to repeat ends it.
+/// Shows what happens until the application is as wanted, or a failure blocks it.
 async fn wait(session: &mut Session, ui: &mut Ui, what: &str, holds: impl Fn(&App) -> bool) -> Result<(), Report> {
     let deadline = tokio::time::Instant::now() + session.timeout;
     let handle = session.handle.clone();
-    let reached = handle.wait_for(holds);
+    let reached = handle.wait_for(|app| holds(app) || blocking_failure(app).is_some());
     let mut reached = std::pin::pin!(reached);
     loop {
         tokio::select! {
             biased;
-            Some(notice) = session.notices.recv() => {
-                ui.notice(&notice);
-                if let Notice::Failed { failure, .. } = &notice
-                    && failure.retry_after_ms.is_none()
-                {
-                    return Err(Report::from(failure.clone()));
-                }
-            }
-            _ = &mut reached => {
-                // What was said before this moment is shown too.
-                while let Ok(notice) = session.notices.try_recv() {
-                    ui.notice(&notice);
-                }
-                return Ok(());
+            Some((subject, notice)) = session.notices.next() => session.show(ui, &subject, &notice),
+            app = &mut reached => {
+                session.show_pending(ui);
+                let failure = app.as_deref().and_then(blocking_failure);
+                return failure.map_or(Ok(()), |it| Err(Report::from(it.clone())));
             }
             () = tokio::time::sleep_until(deadline) => {
                 let summary = compiling(&session.services).unwrap_or_else(|| session.handle.state().status().summary);
@@ -476,11 +463,9 @@ async fn stay(
     loop {
         let handle = session.handle.clone();
         tokio::select! {
-            Some(notice) = session.notices.recv() => ui.notice(&notice),
+            Some((subject, notice)) = session.notices.next() => session.show(ui, &subject, &notice),
             Some(_) = handle.wait_for(is_installed), if url.is_some() => {
-                while let Ok(notice) = session.notices.try_recv() {
-                    ui.notice(&notice);
-                }
+                session.show_pending(ui);
                 ui.heading(&format!("└─ ready. Open {} or press Ctrl-C to stop", url.take().unwrap_or_default()));
             }
             _ = handle.wait_for(App::is_finished) => return Ok(Exit::Ok),
@@ -517,6 +502,7 @@ fn summarise(
         version: session.manifest.version.to_string(),
         runs: records.len(),
         failed_runs: records.iter().filter(|record| record.end.is_failure()).count(),
+        allowed_failures: session.notices.allowed_failures,
         operations: records
             .iter()
             .flat_map(|record| &record.operations)
@@ -555,6 +541,13 @@ fn conclude(
     }
 }
 
+fn describe_runs(runs: usize, failed: usize, allowed: usize) -> String {
+    match allowed {
+        0 => format!("{runs} ({failed} failed)"),
+        _ => format!("{runs} ({failed} failed, {allowed} of them with allowFailure)"),
+    }
+}
+
 fn table(summary: &Summary) -> String {
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::NOTHING);
@@ -563,7 +556,7 @@ fn table(summary: &Summary) -> String {
     };
     row("result", if summary.ok { "ok".to_owned() } else { "failed".to_owned() });
     row("application", format!("{} ({} {})", summary.application, summary.package, summary.version));
-    row("hook runs", format!("{} ({} failed)", summary.runs, summary.failed_runs));
+    row("hook runs", describe_runs(summary.runs, summary.failed_runs, summary.allowed_failures));
     row("operations of hooks", summary.operations.to_string());
     row("objects of the release", summary.objects.to_string());
     row(

@@ -59,6 +59,8 @@ pub struct Facts {
     pub(super) last_failure: Option<Failure>,
     /// What a converge asks of a module beside its runs.
     pub(super) converge: Condition,
+    /// The failure behind `converge`, with its own reason.
+    pub(crate) converge_failure: Option<Failure>,
     /// Why its requirements freeze it.
     pub(crate) frozen: Option<Failure>,
     /// The unmet requirements that suspend it when its maintenance ends.
@@ -203,6 +205,7 @@ impl Facts {
 
     pub(crate) fn converged(&mut self, reason: &str, failure: Option<&Failure>) {
         self.converge = failure.map_or(Condition::True, |failure| Condition::failed(reason, failure));
+        self.converge_failure = failure.cloned();
     }
 
     /// An apply or a rollback has started. A retry keeps showing the failure.

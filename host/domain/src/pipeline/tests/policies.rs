@@ -1,6 +1,7 @@
 //! Queues and failure policies of single bindings, and readiness.
 
 use super::*;
+use crate::blocking::blocking_failure;
 use crate::fixtures::schedule;
 use crate::hook::FailurePolicy::{Ignore, Retry};
 use crate::status::Activity;
@@ -53,6 +54,36 @@ fn a_failure_follows_the_policy_of_its_binding_and_outlasts_a_success_in_another
     assert_eq!((queues(&world), world.app.status().summary.state.as_str()), (vec!["main"], "Degraded"));
     world.settle();
     assert_eq!(world.app.status().summary.state, "Ready");
+}
+
+#[test]
+fn a_failed_run_blocks_unless_it_is_allowed_or_waits_for_something() {
+    let broken = Failure::new("Broken", "it broke");
+    let cases = [
+        (Retry, broken.clone(), true),
+        (Ignore, broken.clone(), false),
+        (Retry, Failure { retry_after_ms: Some(1000), ..broken }, false),
+        (Retry, Failure::new("HookNotYet", "later"), false),
+        (Retry, Failure::new(NOT_SYNCHRONISED, "the watch ended"), false),
+    ];
+    for (policy, failure, blocks) in cases {
+        let mut world = installing(vec![schedule("a", "@hourly").queued("main", policy)]);
+        world.settle();
+        due(&mut world, "a");
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        world.send(Event::Answered(ticket, Answer::Failed(failure.clone())));
+        assert_eq!(blocking_failure(&world.app), blocks.then_some(&failure), "{policy:?}: {failure:?}");
+    }
+}
+
+#[test]
+fn bindings_that_cannot_start_block_until_they_do() {
+    let mut world = installing(vec![Binding::Kubernetes(objects("a"))]);
+    run_until(&mut world, "StartBindings");
+    world.fail(NOT_SYNCHRONISED);
+    assert_eq!(blocking_failure(&world.app).map(|it| it.reason.as_str()), Some(NOT_SYNCHRONISED));
+    world.settle();
+    assert_eq!(blocking_failure(&world.app), None);
 }
 
 #[test]

@@ -135,7 +135,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::Configure { .. } => "check settings".to_owned(),
         Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
         Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
-        Effect::RunHook { hook, trigger, .. } => format!("hook '{hook}' ({})", trigger.as_str()),
+        Effect::RunHook { hook, trigger, .. } => crate::progress::describe_hook_run(hook, trigger),
         Effect::Render { .. } => "render templates".to_owned(),
         Effect::Apply { .. } => "apply objects".to_owned(),
         Effect::CheckDrift { .. } => "check for missing objects".to_owned(),

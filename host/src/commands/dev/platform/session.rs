@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
+use barbless_domain::blocking::blocking_failure;
 use barbless_domain::event::Event;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::leftovers::Leftovers;
+use barbless_domain::pipeline::App;
 use barbless_domain::status::Summary;
 use barbless_engine::format::text_of;
 use barbless_engine::progress::Notice;
@@ -15,12 +17,11 @@ use barbless_engine::reconciler::{self, Handle};
 use barbless_engine::report::Report;
 use barbless_operator::shared::Shared;
 use serde_json::{Value, json};
-use tokio::sync::broadcast;
-use tokio::sync::broadcast::error::RecvError;
 
 use super::{MANAGER, NAMESPACE};
 use crate::cli::Dev;
 use crate::commands::dev;
+use crate::commands::dev::notices::NoticeReader;
 use crate::local_package::Script;
 use crate::ui::Ui;
 
@@ -33,7 +34,7 @@ pub(super) struct Session<'a> {
     pub(super) args: &'a Dev,
     shared: Arc<Shared>,
     ui: Ui,
-    notices: broadcast::Receiver<(String, Notice)>,
+    notices: NoticeReader,
     /// Objects of the script whose kinds a module has yet to define.
     deferred: Vec<Value>,
     /// Objects that are not expected to go with the modules.
@@ -49,7 +50,8 @@ pub(super) struct Session<'a> {
 impl<'a> Session<'a> {
     /// Applies what is to be there before the operator leads.
     pub(super) async fn open(args: &'a Dev, shared: Arc<Shared>, ui: Ui, script: &Script) -> Result<Self, Report> {
-        let (notices, staying) = (shared.services.notices.subscribe(), dev::everything(&shared.cluster).await?);
+        let notices = NoticeReader::new(&shared.services.notices);
+        let staying = dev::everything(&shared.cluster).await?;
         let (deferred, disabled, states, runs, failed_runs) = Default::default();
         let mut session = Self { args, shared, ui, notices, deferred, staying, disabled, states, runs, failed_runs };
         session.apply(&script.objects).await?;
@@ -61,7 +63,7 @@ impl<'a> Session<'a> {
         self.converge("converging").await?;
         self.ui.heading("converged");
         while !self.args.once {
-            self.show().await?;
+            self.show_until_next_look().await;
         }
         if !script.change.objects.is_empty() {
             self.ui.heading("changing");
@@ -81,6 +83,10 @@ impl<'a> Session<'a> {
     pub(super) async fn close(&self) -> Result<(), Report> {
         self.ui.finish();
         self.switch(&json!({})).await
+    }
+
+    pub(super) fn allowed_failures(&self) -> usize {
+        self.notices.allowed_failures
     }
 
     /// The cluster without its memory of which kinds are not served: modules have defined some since.
@@ -117,7 +123,7 @@ impl<'a> Session<'a> {
 
     /// A short life sees few schedules, so each is made due once.
     async fn run_schedules(&mut self) -> Result<(), Report> {
-        for handle in self.loops() {
+        for handle in loops(&self.shared) {
             for hook in handle.state().loaded().iter().flat_map(|loaded| &loaded.hooks) {
                 for schedule in hook.schedules() {
                     handle.send(Event::ScheduleDue { hook: hook.name.clone(), schedule: schedule.name.clone() }).await;
@@ -149,20 +155,20 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn loops(&self) -> Vec<Handle> {
-        let modules = self.shared.modules().into_iter().flat_map(|all| all.ids().filter_map(|id| all.get(id.name())));
-        modules.chain(self.shared.fleet.handles().into_iter().map(|(_, handle)| handle)).collect()
-    }
-
-    /// Shows what happens until nothing is to do.
+    /// Shows what happens until nothing is to do. With `--once`, a blocking failure ends it.
     async fn settle(&mut self, what: &str) -> Result<(), Report> {
         let (begun, mut quiet) = (Instant::now(), 0);
         while quiet < QUIET_LOOKS {
-            let shown = self.show().await;
-            for app in self.loops().iter().map(Handle::state).filter(|_| self.disabled.is_empty()) {
+            self.show_until_next_look().await;
+            for app in loops(&self.shared).iter().map(Handle::state).filter(|_| self.disabled.is_empty()) {
                 self.states.insert(app.id().to_string(), app.status().summary.state);
             }
-            shown?;
+            if self.args.once
+                && let Some(report) = self.first_failure()
+            {
+                self.show_pending();
+                return Err(report);
+            }
             quiet = match Box::pin(self.unread()).await?.or_else(|| self.at_work()) {
                 None => quiet + 1,
                 Some(summary) if self.args.once && begun.elapsed() > self.args.timeout => {
@@ -172,37 +178,39 @@ impl<'a> Session<'a> {
                 Some(_) => 0,
             };
         }
+        self.show_pending();
         Ok(())
     }
 
-    /// Shows what happens until the next look. A failure that nobody means to repeat ends `--once`.
-    async fn show(&mut self) -> Result<(), Report> {
+    async fn show_until_next_look(&mut self) {
         let until = tokio::time::Instant::now() + LOOK;
-        while let Ok(received) = tokio::time::timeout_at(until, self.notices.recv()).await {
-            let (subject, notice) = match received {
-                Ok(received) => received,
-                Err(RecvError::Lagged(lost)) => {
-                    (String::new(), Notice::Progress { text: format!("{lost} lines are not shown") })
-                }
-                Err(RecvError::Closed) => break,
-            };
-            self.ui.notice_of(&subject, &notice);
-            match notice {
-                Notice::Ran(record) => {
-                    self.runs += 1;
-                    self.failed_runs += usize::from(record.end.is_failure());
-                    if record.application == ApplicationId::GLOBAL && self.args.once {
-                        self.staying
-                            .extend(record.operations.iter().map(|(operation, _)| operation.target.to_string()));
-                    }
-                }
-                Notice::Failed { failure, .. } if self.args.once && failure.retry_after_ms.is_none() => {
-                    return Err(Report::from(failure).at(subject));
-                }
-                _ => {}
-            }
+        while let Ok(Some((subject, notice))) = tokio::time::timeout_at(until, self.notices.next()).await {
+            self.show(&subject, &notice);
         }
-        Ok(())
+    }
+
+    fn show_pending(&mut self) {
+        for (subject, notice) in self.notices.take_pending() {
+            self.show(&subject, &notice);
+        }
+    }
+
+    fn show(&mut self, subject: &str, notice: &Notice) {
+        let state = || loops(&self.shared).iter().map(Handle::state).find(|app| app.id().to_string() == subject);
+        let severity = self.notices.classify(subject, notice, state);
+        self.ui.show_of(subject, notice, severity);
+        let Notice::Ran(record) = notice else { return };
+        self.runs += 1;
+        self.failed_runs += usize::from(record.end.is_failure());
+        if record.application == ApplicationId::GLOBAL && self.args.once {
+            self.staying.extend(record.operations.iter().map(|(operation, _)| operation.target.to_string()));
+        }
+    }
+
+    /// The first failure that blocks a module or an application.
+    fn first_failure(&self) -> Option<Report> {
+        let report = |app: &App| Some(Report::from(blocking_failure(app)?.clone()).at(app.id().to_string()));
+        loops(&self.shared).iter().find_map(|handle| handle.read(report))
     }
 
     /// A wish that the operator has not answered yet. A ModuleConfig that it refuses ends `--once`.
@@ -235,12 +243,17 @@ impl<'a> Session<'a> {
             let why = task.error.as_ref().map(|failure| failure.message.clone());
             return Some(said(format!("{} {}", task.name, task.detail), why.unwrap_or_default()));
         }
-        self.loops().iter().map(Handle::state).find_map(|app| {
+        loops(&self.shared).iter().map(Handle::state).find_map(|app| {
             let summary = app.status().summary;
             let is_done = summary.state == "Disabled" || (summary.state == "Ready" && app.is_idle());
             (!is_done).then(|| Summary { state: format!("{} is {}", app.id(), summary.state), ..summary })
         })
     }
+}
+
+fn loops(shared: &Shared) -> Vec<Handle> {
+    let modules = shared.modules().into_iter().flat_map(|all| all.ids().filter_map(|id| all.get(id.name())));
+    modules.chain(shared.fleet.handles().into_iter().map(|(_, handle)| handle)).collect()
 }
 
 /// What the operator keeps for itself, what it never deletes, and what each namespace gets.

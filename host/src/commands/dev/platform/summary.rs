@@ -18,6 +18,7 @@ pub(super) fn conclude(
     begun: Instant,
 ) -> Result<Exit, Report> {
     let Session { args, states, runs, failed_runs, .. } = session;
+    let allowed_failures = session.allowed_failures();
     let kept = result.as_ref().map(|it| it.kept.as_slice()).unwrap_or_default();
     let result = result.as_ref().map(|it| &it.unexpected);
     let ok = result.is_ok_and(Vec::is_empty);
@@ -25,7 +26,7 @@ pub(super) fn conclude(
     let (applications, modules): (BTreeMap<_, _>, _) = states.iter().partition(|(name, _)| name.contains('.'));
     let mut summary = json!({
         "ok": ok, "modules": modules, "applications": applications, "runs": runs, "failedRuns": failed_runs, "seconds": seconds,
-        "kept": kept,
+        "allowedFailures": allowed_failures, "kept": kept,
     });
     let left = match result {
         Ok(left) => {
@@ -42,7 +43,7 @@ pub(super) fn conclude(
     for (kind, states) in [("module", modules), ("application", applications)] {
         table.add_rows(states.into_iter().map(|(name, state)| [format!("{kind} {name}"), state.clone()]));
     }
-    table.add_row(["hook runs", &format!("{runs} ({failed_runs} failed)")]);
+    table.add_row(["hook runs", &dev::describe_runs(*runs, *failed_runs, allowed_failures)]);
     if !kept.is_empty() {
         table.add_row(["kept", &kept.join("\n")]);
     }

@@ -1,0 +1,76 @@
+//! `dev --once` stops at the failures that block the reconciler, and at no others.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::modules::commands::folder;
+use crate::support::{barbless, text};
+
+/// A hook that deletes a ConfigMap without the permission, on a schedule that only `--once` makes due.
+fn denied_hook(allow_failure: bool) -> String {
+    let bindings = json!({"schedule": [{"name": "rare", "crontab": "0 0 29 2 *", "allowFailure": allow_failure}]});
+    let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "namespace": "default", "name": "data"});
+    format!(
+        "import {{ hook }} from 'barbless';\nhook('cleanup', {bindings}, (ctx) => {{ ctx.patches.delete({target}); }});"
+    )
+}
+
+/// A package and a platform, each with that hook.
+fn package_and_platform(allow_failure: bool) -> [TempDir; 2] {
+    let hook = denied_hook(allow_failure);
+    let package = folder(&[("package.yaml", "type: Application\nname: shop\nversion: 1.0.0"), ("hooks/a.js", &hook)]);
+    let platform = folder(&[
+        ("modules/values.yaml", "shopEnabled: true"),
+        ("modules/shop/module.yaml", "name: shop"),
+        ("modules/shop/hooks/a.js", &hook),
+    ]);
+    [package, platform]
+}
+
+/// Checks the exit code, and returns the summary and the progress output.
+#[track_caller]
+fn run_once(folder: &TempDir, code: i32) -> (Value, String) {
+    let output = barbless(&["dev", folder.path().to_str().unwrap(), "--once", "--timeout", "900", "-o", "json"]);
+    let progress = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{progress}");
+    (serde_json::from_slice(&output.stdout).unwrap(), progress)
+}
+
+#[test]
+fn an_allowed_failure_is_one_warning_and_is_counted() {
+    for folder in package_and_platform(true) {
+        let (summary, progress) = run_once(&folder, 0);
+        assert_eq!(summary["ok"], true, "{summary}");
+        assert_eq!(summary["failedRuns"], 1, "{summary}");
+        assert_eq!(summary["allowedFailures"], 1, "{summary}");
+        let denials = Vec::from_iter(progress.lines().filter(|line| line.contains("is not granted")));
+        assert_eq!(denials.len(), 1, "{progress}");
+        assert!(denials[0].contains("warning: hook 'cleanup' (schedule) failed"), "{progress}");
+        assert!(!progress.contains('✗'), "{progress}");
+    }
+}
+
+#[test]
+fn the_same_failure_ends_the_run_if_it_is_not_allowed() {
+    for folder in package_and_platform(false) {
+        let (summary, progress) = run_once(&folder, 6);
+        assert_eq!(summary["error"]["code"], "NotGranted", "{summary}");
+        assert_eq!(summary["allowedFailures"], 0, "{summary}");
+        assert!(progress.contains("✗ hook 'cleanup' (schedule): [NotGranted]"), "{progress}");
+    }
+}
+
+#[test]
+fn a_crd_that_cannot_be_applied_ends_the_run_of_a_platform() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: a.example.com}, spec: {}}";
+    let platform = folder(&[
+        ("modules/values.yaml", "shopEnabled: true"),
+        ("modules/shop/module.yaml", "name: shop"),
+        ("modules/shop/crds/a.yaml", crd),
+    ]);
+    let output = barbless(&["dev", platform.path().to_str().unwrap(), "--once", "--timeout", "60", "-o", "json"]);
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(summary["ok"], false, "{summary}");
+    assert_eq!(summary["error"]["place"], "shop", "{summary}");
+    assert_ne!(summary["error"]["code"], "TimedOut", "{summary}");
+}
