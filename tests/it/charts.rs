@@ -1,6 +1,7 @@
 //! Helm charts as packages.
 
 mod commands;
+mod listing;
 mod operator;
 mod release;
 mod sources;

@@ -52,11 +52,9 @@ const OTHER_WORDS: &[&str] = &[
 const DEPRECATED: [&str; 2] = ["FailurePoliciesDiffer", "QueuesDiffer"];
 
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.
-const COMPOSED: [[&str; 3]; 4] = [
-    ["ApplicationNotFound", "{kind}NotFound", "Application"],
+const COMPOSED: [[&str; 3]; 2] = [
     ["KubernetesVersionUnmet", "{reason}Unmet", "KubernetesVersion"],
     ["PlatformVersionUnmet", "{reason}Unmet", "PlatformVersion"],
-    ["ModuleNotFound", "{kind}NotFound", "Module"],
 ];
 
 /// The string literals and typed codes that a line produces. Those that it only compares with, and names for `Debug`, are left out.

@@ -41,6 +41,7 @@ test("a user who may not list all namespaces can type their own", async ({ page,
   await page.getByLabel("Namespace").fill(namespace);
   await page.keyboard.press("Enter");
   await expect(page.locator("tbody a.name")).toHaveText([application]);
+  await expect(page.getByText("releases without an operator are not shown")).toBeVisible();
 });
 
 test("a tab without the token says where to get it, and recovers once another tab has it", async ({

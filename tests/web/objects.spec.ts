@@ -93,6 +93,9 @@ test("a release without an operator shows the cause of its failing Pod", async (
   await workspace.start(["devcluster", "--port", "0", "--kubeconfig", workspace.kubeconfig], /http:\/\/\S+\s/);
   await workspace.barbless("install", "shop", join(import.meta.dirname, "charts/crash"), "--yes");
   await open(page, await workspace.serve("ui", "--listen", "127.0.0.1:0"));
+  const row = page.getByRole("row", { name: /shop/ });
+  await expect(row.locator(".pill")).toHaveText("Degraded");
+  await expect(row).not.toContainText("made-up-password");
   await page.getByRole("link", { name: "shop" }).click();
   await expect(region(page, "Diagnosis")).toContainText("fatal: cannot log in with (redacted)");
   const details = await select(page, /^Pod · Degraded/);

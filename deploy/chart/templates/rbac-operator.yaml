@@ -98,6 +98,8 @@ kind: ClusterRole
 {{ include "barbless.metadata" (list . $name "") }}
 rules:
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+  # For the view `why` of the inspect API.
+  - {apiGroups: [""], resources: [events], verbs: [list]}
   {{- if has "pods" (.Values.rbac.workloads.resources.core | default list) }}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
   {{- end }}

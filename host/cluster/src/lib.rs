@@ -71,6 +71,8 @@ pub use perform::{Jq, JqFailure, WriteCheck};
 #[doc(hidden)]
 pub use policy::stored_exemptions;
 pub use preview::{ForeseenOperation, harmless};
+#[doc(hidden)]
+pub use record::ListedRelease;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,

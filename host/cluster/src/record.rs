@@ -32,6 +32,7 @@ mod codec;
 mod eject;
 mod fields;
 mod identity;
+mod listing;
 mod managers;
 mod manifest;
 mod signature;
@@ -41,6 +42,7 @@ mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
+pub use listing::ListedRelease;
 pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;
 use signature::Signature;

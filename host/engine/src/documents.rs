@@ -57,6 +57,15 @@ impl Redacted {
         Self(Value::from_iter([("items", Value::from_iter(items.into_iter().map(Self::into_json)))]))
     }
 
+    /// Adds `notes` to a [`List`], which say what is missing from it. The field is absent if there are none.
+    #[must_use]
+    pub fn with_notes(mut self, notes: &[String]) -> Self {
+        if !notes.is_empty() {
+            self.0["notes"] = Self::new(&notes, &Secrets::default()).0;
+        }
+        self
+    }
+
     pub fn into_json(self) -> Value {
         self.0
     }

@@ -31,7 +31,7 @@ pub struct Assessed {
 
 impl Assessed {
     /// A verdict for which no check has run.
-    pub(crate) fn unchecked(member: Member) -> Self {
+    pub fn unchecked(member: Member) -> Self {
         Self { member, check: Arc::default(), is_transient: false }
     }
 

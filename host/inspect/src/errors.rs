@@ -1,15 +1,19 @@
 //! Errors that the inspect API and its clients report alike.
 
+use barbless_domain::reason::Code;
 use barbless_engine::format::spelled;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::{Exit, LOG_IN_HINT, Report};
 
 use super::query::Scope;
 
 pub fn not_found(scope: &Scope) -> Report {
-    let (kind, all) = if scope.has_modules() { ("Module", "module/") } else { ("Application", "-A") };
-    Report::new(&format!("{kind}NotFound"), format!("there is no such {kind}"))
-        .at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
-        .hint(format!("barbless get {all} lists them"))
+    let report = match scope.has_modules() {
+        true => Report::new(Code::ModuleNotFound.as_str(), "there is no such Module")
+            .hint("barbless get module/ lists them"),
+        false => Report::new(Code::ApplicationNotFound.as_str(), "there is no such release")
+            .hint("check the name and --namespace; barbless list -A lists all releases"),
+    };
+    report.at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
 }
 
 /// An error of the API server, for the user.
@@ -21,7 +25,8 @@ pub fn refusal(error: barbless_cluster::Error) -> Report {
             report.hint("is Barbless installed in the cluster of this context?").exit(Exit::NotFound)
         }
         (_, Some(400)) => report.exit(Exit::Usage),
-        (_, Some(401 | 403)) => {
+        (_, Some(401)) => report.hint(LOG_IN_HINT).exit(Exit::Denied),
+        (_, Some(403)) => {
             report.hint("docs/operating/debugging.md lists the permissions of each command").exit(Exit::Denied)
         }
         (_, Some(_)) => report,

@@ -27,13 +27,12 @@ pub(super) async fn document(cluster: &Cluster, id: &ApplicationId, show_secrets
 
 /// One revision, with what it changed. `known` are the secrets that only the reconciler has seen, such as lookups.
 pub(super) async fn revision(
-    cluster: &Cluster,
     id: &ApplicationId,
     options: &Options,
     inspection: &Inspection,
     known: &Secrets,
 ) -> Result<Redacted, Report> {
-    let history = cluster.release_history(id).await.map_err(refusal)?;
+    let history = inspection.cluster().release_history(id).await.map_err(refusal)?;
     let record = history.iter().find(|it| Some(it.revision) == options.revision).ok_or_else(|| {
         Report::new(Code::RevisionNotFound.as_str(), "there is no record of this revision")
             .hint("barbless history lists the revisions")

@@ -138,7 +138,7 @@ async fn items_of(
         (View::History, Some(it)) => {
             // The id of a query lacks the release name.
             let id = handle(replica, id).map_or_else(|| id.clone(), |it| it.state().id().clone());
-            let revision = super::history::revision(&replica.services().cluster, &id, options, it, &secrets);
+            let revision = super::history::revision(&id, options, it, &secrets);
             vec![(None, Box::pin(revision).await?)]
         }
         (View::Approval, Some(_)) => plan.iter().map(|it| (None, Redacted::approval(it, &secrets))).collect(),

@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use barbless_cluster::Cluster;
 use barbless_domain::converge::Scheduler;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::{Handle, Services};
+use serde_json::Value;
 
 pub trait Replica: Send + Sync {
     fn services(&self) -> &Services;
@@ -18,6 +20,11 @@ pub trait Replica: Send + Sync {
     fn applications(&self) -> Vec<ApplicationId>;
 
     fn application(&self, id: &ApplicationId) -> Option<Handle>;
+
+    /// The connection for reading the objects and records of an Application or Module, whether or not it runs here.
+    fn cluster_of(&self, _id: &ApplicationId, _application: &Value) -> Cluster {
+        self.services().cluster.clone()
+    }
 
     /// The modules in their order, and then `global`.
     fn module_ids(&self) -> Vec<ApplicationId> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, LeaseHolder, MODULE, crd};
+use barbless_cluster::{Cluster, Error, LeaseHolder, MODULE, crd};
 use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::request::Requests;
@@ -12,31 +12,38 @@ use barbless_engine::documents::{
 use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
+use futures::StreamExt as _;
 use jiff::Timestamp;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::errors::{not_found, refusal};
 use super::query::{Query, Scope, View, bad_name};
+use super::releases::{self, CONCURRENT_RELEASES, Release, ReleaseList};
+use super::replica::Replica;
 use super::{routing, tree, why};
 use crate::endpoint::LEASE;
 
 /// Longest wait for the renewal of a Lease that looks expired.
 const SECOND_LOOK: Duration = Duration::from_secs(5);
 
-/// A top-level field that no stored Application has: the name of the release without an operator that this one describes.
-pub const STANDALONE_RELEASE: &str = "standaloneRelease";
-
 /// Reads for a command, or for a caller of the inspect API.
 pub struct Reader<'a> {
     pub cluster: &'a Cluster,
     pub operator_namespace: &'a str,
-    /// The cluster is asked with the rights of the user. The operator does not lend its own for the logs of containers.
-    pub as_user: bool,
+    pub credentials: Credentials<'a>,
     /// `barbless dev` reconciles, which may have no Lease.
     pub is_dev: bool,
     /// Appended to suggested commands.
     pub flags: &'a str,
+}
+
+/// Whose credentials [`Reader::cluster`] has.
+#[derive(Clone, Copy)]
+pub enum Credentials<'a> {
+    User,
+    /// A caller is authorized for Applications and Modules only, so standalone releases and container logs are not read.
+    Operator(&'a dyn Replica),
 }
 
 /// Whether somebody looks after the applications.
@@ -52,89 +59,128 @@ fn gvk(scope: &Scope) -> Gvk {
     crd::gvk(if scope.has_modules() { MODULE } else { "Application" })
 }
 
-/// The one Application or Module of a scope. Not parsed: one that the operator cannot read is still to be shown.
-pub async fn application(cluster: &Cluster, scope: &Scope) -> Result<Value, Report> {
+/// The Application or Module that a scope names.
+pub(crate) async fn get(cluster: &Cluster, scope: &Scope) -> Result<Option<Value>, Error> {
     let [namespace, name] = [scope.namespace(), scope.name()].map(|part| part.unwrap_or_default().to_owned());
-    cluster.get(&ObjectRef { gvk: gvk(scope), namespace, name }).await.map_err(refusal)?.ok_or_else(|| not_found(scope))
+    cluster.get(&ObjectRef { gvk: gvk(scope), namespace, name }).await
 }
 
-/// Its identity. Only the Module knows the namespace of a module.
-pub fn identity(scope: &Scope, object: &Value) -> Result<ApplicationId, Report> {
-    match scope {
-        Scope::One(id) => id.with_release(object["spec"]["release"]["name"].as_str()).map_err(|bad| bad_name(&bad)),
-        _ => ApplicationId::module(text_of(&object["spec"]["namespace"]), text_of(&object["metadata"]["name"]))
-            .map_err(|bad| bad_name(&bad)),
-    }
+/// The Applications or Modules of a scope that have these labels.
+pub(crate) async fn list_objects(cluster: &Cluster, scope: &Scope, labels: &str) -> Result<Vec<Value>, Error> {
+    cluster.list(&gvk(scope), scope.namespace(), labels).await
+}
+
+/// The Application or Module that a scope names. For any release, see [`releases::find`].
+pub async fn application(cluster: &Cluster, scope: &Scope) -> Result<Value, Report> {
+    get(cluster, scope).await.map_err(refusal)?.ok_or_else(|| not_found(scope))
+}
+
+/// The identity of an Application or Module. A Module has its namespace in its spec.
+pub fn identity(object: &Value) -> Result<ApplicationId, Report> {
+    let name = text_of(&object["metadata"]["name"]);
+    let spec = &object["spec"];
+    let id = match object["metadata"]["namespace"].as_str() {
+        Some(namespace) => {
+            ApplicationId::new(namespace, name).and_then(|it| it.with_release(spec["release"]["name"].as_str()))
+        }
+        None => ApplicationId::module(text_of(&spec["namespace"]), name),
+    };
+    id.map_err(|bad| bad_name(&bad))
 }
 
 impl Reader<'_> {
     /// Nothing for a view that only the leader has.
     pub async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
         let Query { scope, view, options } = query;
-        let applications = match (view, scope) {
-            (View::Applications, Scope::All | Scope::Namespace(_) | Scope::Modules) => {
-                let labels = options.label_selector.as_deref().unwrap_or_default();
-                self.cluster.list(&gvk(scope), scope.namespace(), labels).await.map_err(refusal)?
+        let show_secrets = options.show_secrets;
+        let document = match view {
+            View::Applications => Box::pin(self.rows(query)).await?,
+            View::Status => {
+                let release = self.find(scope).await?;
+                let status = release.status(self.cluster, show_secrets).await;
+                let operator = convert(&self.operator_of(&status).await);
+                Redacted::new(&Status { operator, ..status }, &status_secrets(&release, show_secrets))
             }
-            (View::History, _) if options.revision.is_some() => return Ok(None),
-            (View::Applications | View::Status | View::Why | View::Tree | View::History, _) => {
-                vec![application(self.cluster, scope).await?]
+            View::Why => {
+                let release = self.find(scope).await?;
+                Box::pin(self.why(&release.id()?, &release, show_secrets)).await
+            }
+            View::Tree => Box::pin(self.tree(&self.find(scope).await?, show_secrets)).await?,
+            View::History if options.revision.is_none() => {
+                let release = self.find(scope).await?;
+                let id = release.id()?;
+                super::history::document(&self.cluster_of(&id, &release), &id, show_secrets).await?
             }
             _ => return Ok(None),
         };
-        Box::pin(self.describe(query, &applications)).await.map(Some)
+        Ok(Some(document))
     }
 
-    /// A view that [`Self::read`] has, of these Applications or Modules. They need not be in the cluster.
-    pub async fn describe(&self, query: &Query, applications: &[Value]) -> Result<Redacted, Report> {
-        let Query { scope, view, options } = query;
-        let secrets = |application: &Value, objects: &[Value]| match options.show_secrets {
-            true => Secrets::shown(),
-            false => Secrets::of(objects, [application]),
-        };
-        match (view, applications) {
-            (View::Applications, _) => {
-                Ok(Redacted::list(applications.iter().map(|it| Redacted::new(&row(it), &secrets(it, &[])))))
-            }
-            (View::Status, [application]) => {
-                let status = status(application);
-                let operator = convert(&self.operator_of(&status).await);
-                Ok(Redacted::new(&Status { operator, ..status }, &secrets(application, &[])))
-            }
-            (View::Why, [application]) => {
-                Ok(Box::pin(self.why(&identity(scope, application)?, application, options.show_secrets)).await)
-            }
-            (View::Tree, [application]) => {
-                let tree = Box::pin(self.tree(&identity(scope, application)?, application)).await;
-                let secrets = secrets(application, &tree.rendered);
-                let objects = tree.roots.iter().map(tree::Node::document).collect();
-                Ok(Redacted::new(&Tree { application: row(application), objects, notes: tree.notes }, &secrets))
-            }
-            (View::History, [application]) => {
-                super::history::document(self.cluster, &identity(scope, application)?, options.show_secrets).await
-            }
-            _ => Err(not_found(scope)),
+    async fn find(&self, scope: &Scope) -> Result<Release, Report> {
+        match self.credentials {
+            Credentials::User => Box::pin(releases::find(self.cluster, scope)).await,
+            Credentials::Operator(_) => application(self.cluster, scope).await.map(Release::Application),
         }
+    }
+
+    /// The connection for reading the objects, Events and records of a release.
+    fn cluster_of(&self, id: &ApplicationId, release: &Release) -> Cluster {
+        match (self.credentials, release) {
+            (Credentials::Operator(replica), Release::Application(object)) => replica.cluster_of(id, object),
+            _ => self.cluster.clone(),
+        }
+    }
+
+    async fn rows(&self, query: &Query) -> Result<Redacted, Report> {
+        let Query { scope, options, .. } = query;
+        let labels = options.label_selector.as_deref().unwrap_or_default();
+        let found = match (scope, self.credentials) {
+            (Scope::One(_) | Scope::Module(_), _) => {
+                ReleaseList { releases: vec![self.find(scope).await?], notes: Vec::new() }
+            }
+            (Scope::All | Scope::Namespace(_), Credentials::User) => {
+                Box::pin(releases::list(self.cluster, scope, labels)).await?
+            }
+            (Scope::Modules, _) | (_, Credentials::Operator(_)) => {
+                let objects = list_objects(self.cluster, scope, labels).await.map_err(refusal)?;
+                ReleaseList { releases: objects.into_iter().map(Release::Application).collect(), notes: Vec::new() }
+            }
+        };
+        let mut rows = Vec::new();
+        for release in &found.releases {
+            rows.push(Box::pin(self.redacted_row(release, options.show_secrets)));
+        }
+        let rows: Vec<Redacted> = futures::stream::iter(rows).buffered(CONCURRENT_RELEASES).collect().await;
+        Ok(Redacted::list(rows).with_notes(&found.notes))
+    }
+
+    async fn redacted_row(&self, release: &Release, show_secrets: bool) -> Redacted {
+        Redacted::new(&row(release.status(self.cluster, show_secrets).await), &status_secrets(release, show_secrets))
     }
 
     pub(super) async fn operator_of(&self, status: &Status) -> Operator {
         match status.summary.standalone_release {
-            Some(_) => Operator::Unknown("the release was installed without one".to_owned()),
+            Some(_) => Operator::Unknown("the release has none".to_owned()),
             None => self.operator(status.summary.namespace.as_deref()).await,
         }
     }
 
-    async fn tree(&self, id: &ApplicationId, application: &Value) -> tree::Tree {
-        let mut tree = Box::pin(tree::read(self.cluster, id)).await;
-        tree::take_verdicts(&mut tree.roots, &application["status"]["health"]);
-        tree
+    async fn tree(&self, release: &Release, show_secrets: bool) -> Result<Redacted, Report> {
+        let id = release.id()?;
+        let status = Box::new(release.status(self.cluster, show_secrets).await);
+        let tree = Box::pin(read_tree(&self.cluster_of(&id, release), &id, &status)).await;
+        let secrets = tree_secrets(release, &tree, show_secrets);
+        let objects = tree.roots.iter().map(tree::Node::document).collect();
+        Ok(Redacted::new(&Tree { application: row(*status), objects, notes: tree.notes }, &secrets))
     }
 
-    /// The view `why` of an Application or Module, which need not be in the cluster.
-    pub async fn why(&self, id: &ApplicationId, application: &Value, show_secrets: bool) -> Redacted {
-        let (tree, status) = (Box::pin(self.tree(id, application)).await, Box::new(status(application)));
-        let secrets = if show_secrets { Secrets::shown() } else { Secrets::of(&tree.rendered, [application]) };
-        Redacted::new(&Box::pin(why::explain(self, &status, &tree)).await, &secrets)
+    /// The view `why`. An Application need not be in the cluster.
+    pub async fn why(&self, id: &ApplicationId, release: &Release, show_secrets: bool) -> Redacted {
+        let cluster = self.cluster_of(id, release);
+        let status = Box::new(release.status(self.cluster, show_secrets).await);
+        let tree = Box::pin(read_tree(&cluster, id, &status)).await;
+        let diagnosis = Box::pin(why::explain(self, &cluster, &status, &tree)).await;
+        Redacted::new(&diagnosis, &tree_secrets(release, &tree, show_secrets))
     }
 
     /// The replica that reconciles a namespace, or else the leader.
@@ -196,7 +242,7 @@ fn summary(application: &Value) -> ApplicationSummary {
         version: text(version),
         current_version: text(&status["currentVersion"]["version"]),
         maintenance: text(&spec["maintenance"]),
-        standalone_release: text(&application[STANDALONE_RELEASE]),
+        standalone_release: None,
         state: status["summary"]["state"].as_str().unwrap_or("Unknown").to_owned(),
         message: text(&status["summary"]["message"]),
         ready: list(&status["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
@@ -208,8 +254,27 @@ fn summary(application: &Value) -> ApplicationSummary {
     }
 }
 
-fn row(application: &Value) -> ApplicationRow {
-    ApplicationRow { summary: summary(application), health: convert(&application["status"]["health"]["status"]) }
+fn row(status: Status) -> ApplicationRow {
+    ApplicationRow { summary: status.summary, health: status.health.map(|it| it.status).filter(|it| !it.is_empty()) }
+}
+
+async fn read_tree(cluster: &Cluster, id: &ApplicationId, status: &Status) -> tree::Tree {
+    let mut tree = tree::read(cluster, id).await;
+    tree::take_verdicts(&mut tree.roots, &json!(status.health));
+    tree
+}
+
+fn status_secrets(release: &Release, show_secrets: bool) -> Secrets {
+    match release {
+        _ if show_secrets => Secrets::shown(),
+        Release::Application(object) => Secrets::of([], [object]),
+        // Its messages are redacted already.
+        Release::Standalone(_) => Secrets::default(),
+    }
+}
+
+fn tree_secrets(release: &Release, tree: &tree::Tree, show_secrets: bool) -> Secrets {
+    if show_secrets { Secrets::shown() } else { Secrets::of(&tree.rendered, release.settings()) }
 }
 
 /// The document of an Application or Module, without `operator`.

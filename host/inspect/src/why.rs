@@ -2,6 +2,7 @@
 //!
 //! `diagnose` is pure. `explain` adds what the object at the end of the chain has to say: its Events and its log.
 
+use barbless_cluster::Cluster;
 use barbless_cluster::crd::{Condition, RecentRun};
 use barbless_domain::attachment::draft::edits_of;
 use barbless_domain::reason::Code;
@@ -10,7 +11,7 @@ use barbless_engine::format::text_of;
 use barbless_health::Verdict;
 use jiff::Timestamp;
 
-use super::status::{Operator, Reader, deletion_message};
+use super::status::{Credentials, Operator, Reader, deletion_message};
 use super::tree::{Node, Tree};
 
 #[cfg(test)]
@@ -29,7 +30,8 @@ pub fn quoted(word: &str) -> String {
     if is_plain && !word.is_empty() { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
-pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -> Diagnosis {
+/// `cluster` reads on behalf of the release.
+pub(super) async fn explain(reader: &Reader<'_>, cluster: &Cluster, status: &Status, tree: &Tree) -> Diagnosis {
     let operator = reader.operator_of(status).await;
     let (mut diagnosis, origin) = diagnose(status, &operator, reader.operator_namespace, &tree.roots);
     diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
@@ -49,7 +51,7 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -
     else {
         return diagnosis;
     };
-    match reader.cluster.warnings_of(&object.namespace, uid).await {
+    match cluster.warnings_of(&object.namespace, uid).await {
         Ok(events) => {
             let newest = events.iter().rev().take(EVENTS).rev();
             diagnosis.events =
@@ -57,8 +59,10 @@ pub(super) async fn explain(reader: &Reader<'_>, status: &Status, tree: &Tree) -
         }
         Err(error) => diagnosis.notes.push(error.chain()),
     }
-    if let Some(container) = container.as_ref().filter(|it| it.has_log && reader.as_user) {
-        match reader.cluster.container_log(&object.namespace, &object.name, &container.name, container.previous).await {
+    if let Some(container) =
+        container.as_ref().filter(|it| it.has_log && matches!(reader.credentials, Credentials::User))
+    {
+        match cluster.container_log(&object.namespace, &object.name, &container.name, container.previous).await {
             Ok(log) => diagnosis.log = log.lines().map(str::to_owned).collect(),
             Err(error) => diagnosis.notes.push(error.chain()),
         }

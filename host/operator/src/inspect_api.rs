@@ -13,7 +13,7 @@ use barbless_engine::documents::Redacted;
 use barbless_engine::report::Report;
 use barbless_inspect::leader;
 use barbless_inspect::query::{self, Query, ROOT, View};
-use barbless_inspect::status::Reader;
+use barbless_inspect::status::{Credentials, Reader};
 use serde_json::json;
 use tokio::sync::Semaphore;
 
@@ -99,7 +99,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Redacted, Report> {
     let reader = Reader {
         cluster: &shared.cluster,
         operator_namespace: &shared.config.namespace,
-        as_user: false,
+        credentials: Credentials::Operator(shared),
         is_dev: false,
         flags: "",
     };

@@ -9,11 +9,11 @@ use std::path::PathBuf;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, AnnotationChange, Dump, List, Queue as QueueDocument};
+use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::Recording;
 use barbless_inspect::query::Options;
 use barbless_inspect::query::{Query, Scope, View};
-use barbless_inspect::status;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -27,7 +27,6 @@ use text::Style;
 pub(crate) mod approve;
 mod client;
 mod dev_client;
-mod releases;
 pub(crate) mod requests;
 pub(crate) mod rollback;
 mod session;
@@ -110,7 +109,13 @@ async fn show<T: DeserializeOwned>(
     table: Table<T>,
 ) -> Result<Exit, Report> {
     query.options.show_secrets = format.show_secrets;
-    print(&session.ask(&query).await?, format.output, !format.no_headers, table)
+    let document = session.ask(&query).await?;
+    if query.view == View::Applications {
+        for note in list(&document["notes"]) {
+            output::tell(&printable(text_of(note), false));
+        }
+    }
+    print(&document, format.output, !format.no_headers, table)
 }
 
 /// JSON and YAML keep the fields that a newer operator has added.
@@ -175,7 +180,7 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
     let found = async {
         let session = Session::open(&args.connection).await?;
         let scope = session.one(name, None)?;
-        session.within(status::application(&session.cluster, &scope)).await?;
+        session.application(&scope).await?;
         Ok((session, scope))
     };
     let (session, scope) = found.await.map_err(|report: Report| match args.connection.is_given() {

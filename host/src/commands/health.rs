@@ -1,23 +1,21 @@
-//! `barbless health`: of an application, or of the manifests in a file.
+//! `barbless health`: of a release, or of the manifests in a file.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use barbless_cluster::Cluster;
 use barbless_domain::grant::Grant;
 use barbless_domain::health::{ApplicationHealth, ResourceHealth};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::format::MODULE;
 use barbless_engine::health::{Assessed, Assessor, Component, HealthChecks, files, summarize};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::{bundle, setup};
-use barbless_inspect::query::Scope;
-use barbless_inspect::status;
+use barbless_inspect::health::assess_live;
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 
 use crate::cli;
+use crate::commands::debug::Session;
 use crate::output;
 
 pub(crate) mod suite;
@@ -113,32 +111,26 @@ async fn of_application(
     assessor: &Assessor,
     components: &[Component<'_>],
 ) -> Result<ApplicationHealth, Report> {
-    let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
-    let scope = match name.split_once('/') {
-        Some((MODULE, name)) => Scope::of_module(name)?,
-        _ => {
-            let default = args.namespace.as_deref().unwrap_or(client.default_namespace());
-            let (namespace, name) = name.split_once(['/', '.']).unwrap_or((default, name));
-            Scope::One(ApplicationId::new(namespace, name).map_err(|error| Report::of(Code::BadName.as_str(), &error))?)
-        }
-    };
-    let cluster = Cluster::new(client);
-    let object = status::application(&cluster, &scope).await?;
-    let id = status::identity(&scope, &object)?;
-    let absent = |code, why: &str, hint: &str| Report::new(code, why).at(id.to_string()).hint(hint);
-    let not_installed = || {
-        absent(Code::NotAssessed.as_str(), "the application has no health now", "status.summary says what it waits for")
+    let mut connection = cli::Connection::from_environment()?;
+    connection.kubeconfig.clone_from(&args.kubeconfig);
+    connection.context.clone_from(&args.context);
+    let session = Session::open(&connection).await?;
+    // The flag can come from the environment, so a namespace in the name overrides it.
+    let scope = session.one(name, args.namespace.as_deref().filter(|it| !it.is_empty() && !name.contains(['/', '.'])))?;
+    let cluster = &session.cluster;
+    let release = session.release(&scope).await?;
+    let id = release.id()?;
+    let not_assessed = || {
+        Report::new(Code::NotAssessed.as_str(), "the release has no health now")
+            .at(id.to_string())
+            .hint("barbless status says what it waits for")
     };
     if components.is_empty() && args.checks == HealthChecks::default() {
-        return serde_json::from_value(object["status"]["health"].clone()).map_err(|_| not_installed());
+        let health = session.within(async { Ok(release.status(cluster, false).await.health) }).await?;
+        return serde_json::from_value(json!(health)).map_err(|_| not_assessed());
     }
-    let mut all = Vec::new();
-    for one in cluster.latest_release(&id).await?.ok_or_else(not_installed)?.objects {
-        all.push(match cluster.get(&one.target).await? {
-            Some(live) => assessor.assess(&Arc::new(live), components).await,
-            None => assessor.absent(&one.object, components).await,
-        });
-    }
+    let record = cluster.latest_release(&id).await?.ok_or_else(not_assessed)?;
+    let all = assess_live(cluster, &Vec::from_iter(&record.objects), assessor, components).await;
     Ok(in_full(&all, assessor))
 }
 

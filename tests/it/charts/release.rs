@@ -37,7 +37,9 @@ async fn a_release_name_belongs_to_one_application() {
     let config = env.config_map(&format!("{name}-config")).await;
     assert!(config.is_object());
     assert!(!env.list("Secret", &format!("owner=helm,name={name},status=deployed")).await.is_empty());
-    assert!(output(&env, &["history", "first"]).await.contains("deployed"));
+    for known_as in ["first", &name] {
+        assert!(output(&env, &["history", known_as]).await.contains("deployed"));
+    }
     for change in [json!({"release": {"name": "other"}}), json!({"release": null})] {
         let refusal = env.cluster.patch_application(&env.id("first"), &change).await.unwrap_err();
         assert!(refusal.chain().contains("spec.release.name is immutable"), "{}", refusal.chain());

@@ -23,7 +23,7 @@ pub(crate) async fn run(env: &OperatorEnv, line: &str, code: i32) -> String {
 }
 
 /// A development cluster has no CRDs. A real one is shared and has them.
-async fn new_env() -> (OperatorEnv, &'static str) {
+pub(super) async fn new_env() -> (OperatorEnv, &'static str) {
     let api = TestCluster::start(barbless_devcluster::Config::default()).await;
     let flags = if api.is_real() { "--no-operator" } else { "" };
     (OperatorEnv { cluster: Cluster::new(api.client()), api, folder: tempfile::tempdir().unwrap() }, flags)
@@ -74,9 +74,7 @@ async fn a_chart_is_installed_upgraded_and_uninstalled_with_helms_flags() {
         run(&env, &format!("upgrade {name} web --yes {values_flags}"), 0).await;
         assert_eq!((values(&env, name).await, password().await), (expected, first.clone()), "{values_flags}");
     }
-    if !env.api.is_real() {
-        assert!(run(&env, "list", 0).await.contains(name));
-    }
+    assert!(run(&env, "list", 0).await.contains(name));
 
     run(&env, &format!("uninstall {name}"), 2).await;
     assert_eq!(password().await, first);
@@ -200,6 +198,8 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
     let adopted =
         run(&env, &format!("upgrade web packages/web --take-ownership --repository local --yes {operator}"), 0).await;
     assert!(adopted.contains("deployed as revision 2"), "{adopted}");
+    let listed = run(&env, "list -o wide --no-headers", 0).await;
+    assert!(listed.lines().count() == 2 && !listed.contains("without an"), "only other and web: {listed}");
     env.change("web", json!({"settings": {"b": 2}})).await;
     env.shows("web", "values", json!({"b": 2, "disk": true}).to_string().into()).await;
     assert_eq!(secret().await, password);

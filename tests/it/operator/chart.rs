@@ -13,6 +13,8 @@ use super::*;
 use crate::support::chart::Chart;
 use crate::support::{TestRelease, root};
 
+mod inspect;
+
 /// The chart without `crds/`: on a real control plane all tests share the definitions.
 pub(crate) fn chart(mut values: Value) -> Chart {
     values["image"]["repository"] = json!("registry.example.com/barbless");

@@ -73,13 +73,9 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn find_release(&self, namespace: &str, name: &str) -> Result<Option<ApplicationId>, Error> {
-        let resource = self.resolve(&store::core_kind("Secret")).await?;
-        let records = self.list_in(&resource, Some(namespace), &format!("owner=helm,{INSTANCE_LABEL}"), true).await?;
-        let id = |record: &Value| {
-            ApplicationId::new(namespace, label(record, INSTANCE_LABEL)?).ok()?.with_release(label(record, "name")).ok()
-        };
-        let ids = || records.iter().filter_map(id);
-        Ok(ids().find(|it| it.name() == name).or_else(|| ids().find(|it| it.release_name() == name)))
+        let releases = self.list_releases(Some(namespace), "").await?;
+        let ids = || releases.iter().map(|it| &it.id);
+        Ok(ids().find(|it| it.name() == name).or_else(|| ids().find(|it| it.release_name() == name)).cloned())
     }
 
     /// Internal. Gives Helm the objects and records of a release that no process reconciles. Shared objects and those of

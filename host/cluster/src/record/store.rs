@@ -110,7 +110,7 @@ fn is_of_namesake(application: &ApplicationId, holder: &Value) -> bool {
 }
 
 /// The number in the name of a record. The name is what can be there only once.
-fn revision_of(holder: &Value) -> Option<u32> {
+pub(super) fn revision_of(holder: &Value) -> Option<u32> {
     metadata(holder, "name")?.rsplit_once(".v")?.1.parse().ok()
 }
 

@@ -127,7 +127,7 @@ reasons! {
     "Commands that query the operator" {
         AnswerTooLarge(Usage, "The operator's response would exceed the size limit.")
             .fix("Ask for one application or one hook."),
-        ApplicationNotFound(NotFound, "There is no such Application.").fix("List them with `barbless get -A`."),
+        ApplicationNotFound(NotFound, "There is no such Application or release.").fix("List them with `barbless list -A`."),
         BadAnswer(Failed, "The operator's response is not valid JSON."),
         BadImpersonation(Usage, "The request impersonates something other than one user and its groups."),
         BadQuery(Usage, "The query string of a request to the operator is invalid."),
@@ -162,7 +162,7 @@ reasons! {
             .fix("Send the request to the holder of the shard's Lease. During a handover, retry shortly."),
         ShardRequired(Usage, "The operator is sharded, and the request needs a namespace or a shard."),
         Unauthorized(Failed, "The request has no token or client certificate that the cluster accepts.")
-            .fix("Behind an authenticating proxy, pass `--operator-token-file`.")
+            .fix("Log in again. Behind an authenticating proxy, pass `--operator-token-file`.")
             .except("6 in commands that query the operator"),
     }
     "Building hooks" {

@@ -81,7 +81,8 @@ impl Assessor {
     }
 
     /// Whether a check is known to exist for the kind of this object. Components do not declare their kinds.
-    pub(crate) fn covers(&self, object: &Value) -> bool {
+    #[doc(hidden)]
+    pub fn covers(&self, object: &Value) -> bool {
         self.0.checks.covers(object)
     }
 

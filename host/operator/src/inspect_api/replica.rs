@@ -2,12 +2,16 @@
 
 use std::path::Path;
 
+use barbless_catalog::LOCAL;
+use barbless_cluster::Cluster;
 use barbless_domain::converge::Scheduler;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_domain::shard::Shard;
+use barbless_engine::format::text_of;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_inspect::replica::Replica;
+use serde_json::Value;
 
 use crate::modules::Modules;
 use crate::shared::Shared;
@@ -27,6 +31,21 @@ impl Replica for Shared {
 
     fn application(&self, id: &ApplicationId) -> Option<Handle> {
         self.fleet.get(id)
+    }
+
+    /// Impersonates the ServiceAccount of the grant, if it names one. That of a module is in the operator's namespace.
+    fn cluster_of(&self, id: &ApplicationId, application: &Value) -> Cluster {
+        let configuration = self.fleet.configuration().borrow().clone();
+        let spec = &application["spec"];
+        let repository = spec["packageRepositoryName"].as_str().unwrap_or(LOCAL);
+        let (namespace, trust) = match id.is_module() {
+            true => (self.config.namespace.as_str(), configuration.trust_in_module(id.name())),
+            false => (id.namespace(), configuration.trust(repository, text_of(&spec["packageName"]), id.namespace())),
+        };
+        match &trust.service_account {
+            Some(account) => self.cluster.as_service_account(namespace, account),
+            None => self.cluster.clone(),
+        }
     }
 
     fn module_ids(&self) -> Vec<ApplicationId> {

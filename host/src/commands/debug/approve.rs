@@ -40,8 +40,8 @@ pub(crate) enum Review {
 impl Pending {
     /// Refuses a request other than `expected`.
     pub(crate) async fn read(session: &Session, scope: &Scope, expected: Option<&str>) -> Result<Self, Report> {
-        let object = session.within(status::application(&session.cluster, scope)).await?;
-        let application = status::identity(scope, &object)?;
+        let object = session.application(scope).await?;
+        let application = status::identity(&object)?;
         let name = spelled(scope.namespace(), application.name());
         let refuse = |code, message: String| {
             Report::new(code, message).at(name.clone()).hint(format!("see barbless why {name}"))

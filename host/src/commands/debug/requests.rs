@@ -78,7 +78,7 @@ async fn annotate(
     scope: &Scope,
     change: impl Fn(Requests) -> Annotations + Sync,
 ) -> Result<AnnotationChange, Report> {
-    let id = status::identity(scope, &session.within(status::application(&session.cluster, scope)).await?)?;
+    let id = status::identity(&session.application(scope).await?)?;
     let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });
     let annotations = written.await?.ok_or_else(|| not_found(scope))?;
     Ok(AnnotationChange {

@@ -70,13 +70,7 @@ pub(crate) async fn request_reviewed(
 }
 
 async fn identity(session: &Session, scope: &Scope) -> Result<ApplicationId, Report> {
-    let application = async {
-        match status::application(&session.cluster, scope).await {
-            Err(report) => Err(Box::pin(session.or_standalone(scope, report)).await),
-            found => found,
-        }
-    };
-    status::identity(scope, &session.within(application).await?)
+    status::identity(&session.application(scope).await?)
 }
 
 async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {

@@ -10,53 +10,47 @@ use barbless_engine::documents::{self, Diagnosis, List, OperatorStatus, Redacted
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::Recording;
-use barbless_engine::setup;
+use barbless_inspect::errors::not_found;
 use barbless_inspect::query::{Options, Query, Scope, View, bad_name};
+use barbless_inspect::releases::{self, Release};
 use barbless_inspect::replica::Replica;
-use barbless_inspect::status::{self, Operator, Reader};
+use barbless_inspect::standalone::StandaloneRelease;
+use barbless_inspect::status::{Credentials, Operator, Reader};
 use barbless_inspect::{leader, why};
-use clap::{Args as _, FromArgMatches as _};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::dev_client::DevClient;
-use super::{client, releases, text};
+use super::{client, text};
 use crate::cli::Connection;
 use crate::commands::install::release;
+use crate::connection::ResolvedConnection;
 
 pub(crate) struct Session {
     pub(super) args: Connection,
     pub(crate) config: Box<kube::Config>,
     pub(crate) cluster: Cluster,
+    /// The kubeconfig context that is in use.
+    context: Option<String>,
+    /// The context and the server, for messages.
+    pub(crate) description: String,
     /// Answers in place of an operator.
     local: Option<Arc<dyn Replica>>,
-}
-
-impl Connection {
-    /// As if no flag were given.
-    pub(crate) fn from_environment() -> Result<Self, Report> {
-        let matches = Self::augment_args(clap::Command::new("barbless")).try_get_matches_from(["barbless"]);
-        matches
-            .and_then(|matches| Self::from_arg_matches(&matches))
-            .map_err(|it| Report::of(Code::BadArguments.as_str(), &it))
-    }
 }
 
 impl Session {
     /// For applications that this process reconciles. `kubeconfig` is only for suggested commands.
     pub(crate) fn local(replica: Arc<dyn Replica>, config: kube::Config, kubeconfig: PathBuf) -> Result<Self, Report> {
         let args = Connection { kubeconfig: Some(kubeconfig), ..Connection::from_environment()? };
-        Ok(Self { args, config: Box::new(config), cluster: replica.services().cluster.clone(), local: Some(replica) })
+        let description = format!("\"barbless dev\" at {}", config.cluster_url);
+        let cluster = replica.services().cluster.clone();
+        Ok(Self { args, config: Box::new(config), cluster, context: None, description, local: Some(replica) })
     }
 
     pub(crate) async fn open(args: &Connection) -> Result<Self, Report> {
-        let (mut config, _) = Box::pin(setup::kube_config(args.kubeconfig.as_deref(), args.context.as_deref())).await?;
-        if let Some(user) = &args.as_user {
-            config.auth_info.impersonate = Some(user.clone());
-            config.auth_info.impersonate_groups = Some(args.as_group.clone());
-        }
-        let client = setup::client(&config)?;
-        Ok(Self { args: args.clone(), config: Box::new(config), cluster: Cluster::new(client), local: None })
+        let ResolvedConnection { config, client, context, description } = Box::pin(args.resolve()).await?;
+        let cluster = Cluster::new(client);
+        Ok(Self { args: args.clone(), config: Box::new(config), cluster, context, description, local: None })
     }
 
     /// `NAME`, `NAMESPACE/NAME`, or `NAMESPACE.NAME` as logs have it; or `module/NAME`.
@@ -89,43 +83,54 @@ impl Session {
         Reader {
             cluster: &self.cluster,
             operator_namespace: &self.args.operator_namespace,
-            as_user: true,
+            credentials: Credentials::User,
             is_dev,
             flags,
         }
     }
 
-    /// The Application or Module of a scope, or else a release of that name that has no operator.
-    pub(crate) async fn application(&self, scope: &Scope) -> Result<Value, Report> {
-        match status::application(&self.cluster, scope).await {
-            Err(absent) => Ok(Box::pin(releases::instead_of(&self.cluster, scope, absent)).await?.swap_remove(0)),
-            found => found,
+    /// The release that a scope names, with or without an operator.
+    pub(crate) async fn release(&self, scope: &Scope) -> Result<Release, Report> {
+        self.within(releases::find(&self.cluster, scope)).await.map_err(|report| self.name_cluster(report))
+    }
+
+    /// Adds the cluster to the error of a release that was not found, because the context may be the wrong one.
+    fn name_cluster(&self, mut report: Report) -> Report {
+        if report.code == Code::ApplicationNotFound {
+            report.message = format!("{} in cluster {}", report.message, self.description);
+        }
+        report
+    }
+
+    /// The Application or Module of a scope, for a command that needs an operator.
+    pub(super) async fn application(&self, scope: &Scope) -> Result<Value, Report> {
+        match self.release(scope).await? {
+            Release::Application(object) if object["metadata"]["name"].as_str() == scope.name() => Ok(object),
+            Release::Application(object) => {
+                let hint = format!("the Application of this release is named {}", object["metadata"]["name"]);
+                Err(Report { message: "there is no such Application".to_owned(), ..not_found(scope) }.hint(hint))
+            }
+            Release::Standalone(release) => Err(needs_operator(&release)),
         }
     }
 
     /// Replaces the error of a request that needs an operator, if the scope is a release that has none.
-    pub(super) async fn or_standalone(&self, scope: &Scope, report: Report) -> Report {
-        if !matches!(scope, Scope::One(_))
-            || !self.application(scope).await.is_ok_and(|it| it[status::STANDALONE_RELEASE].is_string())
-        {
+    async fn or_standalone(&self, scope: &Scope, report: Report) -> Report {
+        if !matches!(scope, Scope::One(_)) {
             return report;
         }
-        Report::new(Code::NeedsOperator.as_str(), "this needs an operator, and the release was installed without one")
-            .hint("install and upgrade print what hooks log; `helm get values NAME --revision N -o yaml` prints the values of a \
-                   revision, and barbless upgrade with them goes back to it")
+        match self.release(scope).await {
+            Ok(Release::Standalone(release)) => needs_operator(&release),
+            // Without an operator, no run outlives its application.
+            Err(absent) if absent.code == Code::ApplicationNotFound && report.code == Code::OperatorNotFound => absent,
+            _ => report,
+        }
     }
 
     /// What the API server alone can answer.
     async fn read(&self, query: &Query) -> Result<Option<Redacted>, Report> {
-        let flags = self.flags();
-        let reader = self.reader(&flags);
-        match Box::pin(reader.read(query)).await {
-            Err(absent) if query.options.label_selector.is_none() => {
-                let releases = Box::pin(releases::instead_of(&self.cluster, &query.scope, absent)).await?;
-                Box::pin(reader.describe(query, &releases)).await.map(Some)
-            }
-            read => read,
-        }
+        let flags = self.args.flags();
+        Box::pin(self.reader(&flags).read(query)).await.map_err(|report| self.name_cluster(report))
     }
 
     /// The response as it is on the wire.
@@ -165,10 +170,11 @@ impl Session {
 
     /// What `why` prints. An Application that is not in the cluster gets no suggestions, most of which need one.
     pub(crate) async fn why(&self, id: &ApplicationId, application: &Value, is_local: bool) -> Result<String, Report> {
-        let flags = self.flags();
+        let flags = self.args.flags();
         let mut reader = self.reader(&flags);
         reader.is_dev |= is_local;
-        let document = self.within(async { Ok(reader.why(id, application, false).await) }).await?;
+        let release = Release::Application(application.clone());
+        let document = self.within(async { Ok(reader.why(id, &release, false).await) }).await?;
         let mut diagnosis: Diagnosis = documents::parse(&document.into_json())?;
         if is_local {
             diagnosis.next.clear();
@@ -206,7 +212,7 @@ impl Session {
     pub(crate) fn describe(&self, dev: bool) -> SessionInfo {
         let url = &self.config.cluster_url;
         let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
-        let mut flags = self.flags();
+        let mut flags = self.args.flags();
         let Connection { operator_namespace, operator_address, operator_token_file, .. } = &self.args;
         let namespace = Some(operator_namespace).filter(|it| *it != Connection::OPERATOR_NAMESPACE);
         for (name, value) in [
@@ -218,27 +224,22 @@ impl Session {
         }
         SessionInfo {
             cluster: format!("{}{port}", url.host().unwrap_or_default()),
-            context: self.args.context.clone(),
+            context: self.context.clone(),
             namespace: self.config.default_namespace.clone(),
             flags,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             dev,
         }
     }
+}
 
-    /// What a suggested command needs to go to the same cluster as the same user.
-    fn flags(&self) -> String {
-        let Connection { kubeconfig, context, as_user, as_group, .. } = &self.args;
-        let kubeconfig = kubeconfig.as_ref().map(|path| path.display().to_string());
-        let flags = [
-            ("kubeconfig", kubeconfig.as_slice()),
-            ("context", context.as_slice()),
-            ("as", as_user.as_slice()),
-            ("as-group", as_group),
-        ];
-        flags
-            .iter()
-            .flat_map(|(name, values)| values.iter().map(move |it| format!(" --{name} {}", why::quoted(it))))
-            .collect()
-    }
+fn needs_operator(release: &StandaloneRelease) -> Report {
+    let message = match release.may_have_application() {
+        true => "this needs an operator, and the release has no Application",
+        false => "this needs an operator, and the release was installed without one",
+    };
+    Report::new(Code::NeedsOperator.as_str(), message).hint(
+        "install and upgrade print what hooks log; `helm get values NAME --revision N -o yaml` prints the values of a \
+         revision, and barbless upgrade with them goes back to it",
+    )
 }

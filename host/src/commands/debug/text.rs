@@ -91,13 +91,14 @@ fn block(heading: &str, entries: impl IntoIterator<Item: AsRef<str>>) -> String 
 }
 
 pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String {
-    let rows = list.items.iter().map(|row| &row.summary).map(|it| {
+    let rows = list.items.iter().map(|ApplicationRow { summary: it, health }| {
         cells![
             it.namespace,
             it.standalone_release.as_ref().unwrap_or(&it.name).clone(),
             it.package,
             it.version,
             it.state,
+            health,
             age(&it.created),
             it.current_version,
             it.repository,
@@ -111,6 +112,7 @@ pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String 
         "PACKAGE",
         "VERSION",
         "STATE",
+        "HEALTH",
         "AGE",
         "INSTALLED",
         "REPOSITORY",
@@ -164,15 +166,24 @@ pub(super) fn status(it: &Status, style: Style) -> String {
     let summary = &it.summary;
     let progress = it.tracking.as_ref().filter(|it| it.remaining > 0);
     let update = it.update.clone().unwrap_or_default();
+    let subject = match (&summary.standalone_release, &summary.namespace) {
+        (Some(name), namespace) => ("release", cell(&spelled(namespace.as_deref(), name))),
+        (None, Some(_)) => ("application", cell(&summary.subject())),
+        (None, None) => ("module", cell(&summary.subject())),
+    };
+    let generation = match summary.standalone_release {
+        Some(_) => String::new(),
+        None => format!("{}, observed {}", it.generation, it.observed_generation.unwrap_or(0)),
+    };
     let facts = [
-        (if summary.namespace.is_none() { "module" } else { "application" }, cell(&summary.subject())),
+        subject,
         ("package", format!("{} {}", cell(&summary.package), cell(&summary.version))),
         ("installed", cell(&summary.current_version)),
         ("state", said(&summary.state, summary.message.as_deref().unwrap_or_default(), 14)),
         ("health", it.health.as_ref().map(|it| said(&it.status, &it.message, 14)).unwrap_or_default()),
         ("update", said(&update.reason.unwrap_or_default(), &update.message.unwrap_or_default(), 14)),
         ("help", cell(&it.tip)),
-        ("generation", format!("{}, observed {}", it.generation, it.observed_generation.unwrap_or(0))),
+        ("generation", generation),
         (
             "progress",
             progress.map(|it| format!("{} steps done, {} left", it.completed, it.remaining)).unwrap_or_default(),
@@ -228,8 +239,14 @@ pub(super) fn tree(tree: &Tree, style: Style) -> String {
         }
     }
     let root = &tree.application.summary;
-    let name = format!("{}/{}", if root.namespace.is_none() { "Module" } else { "Application" }, root.name);
-    let mut rows = vec![cells![name, root.state, age(&root.created), root.message, root.namespace]];
+    let name = match (&root.standalone_release, &root.namespace) {
+        (Some(name), _) => format!("Release/{name}"),
+        (None, Some(_)) => format!("Application/{}", root.name),
+        (None, None) => format!("Module/{}", root.name),
+    };
+    // The state of a standalone release says nothing about its health.
+    let state = tree.application.health.as_ref().filter(|_| root.standalone_release.is_some()).unwrap_or(&root.state);
+    let mut rows = vec![cells![name, state, age(&root.created), root.message, root.namespace]];
     add(&tree.objects, "", &mut rows);
     sections([table(["OBJECT", "HEALTH", "AGE", "MESSAGE", "NAMESPACE"], 1, rows, style), block("Notes", &tree.notes)])
 }

@@ -10,7 +10,6 @@ use barbless_engine::redaction::revisions::recorded_secrets;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
-use barbless_inspect::status;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -48,8 +47,8 @@ pub(super) async fn document(session: &Session, query: &ObjectQuery) -> Result<R
     let (cluster, scope) = (&session.cluster, session.one(&query.application, None)?);
     let gvk = Gvk { group: query.group.clone(), version: query.version.clone(), kind: query.kind.clone() };
     let target = ObjectRef { gvk, namespace: query.namespace.clone(), name: query.name.clone() };
-    let application = session.application(&scope).await?;
-    let id = status::identity(&scope, &application)?;
+    let release = session.release(&scope).await?;
+    let id = release.id()?;
     let mut notes = Vec::new();
     let history = unless_forbidden(cluster.release_history(&id).await, "the release", &mut notes)?;
     let is_listed = Record::inventory_of(&history).iter().any(|it| it.target == target);
@@ -57,9 +56,9 @@ pub(super) async fn document(session: &Session, query: &ObjectQuery) -> Result<R
         return Err(Report::new(Code::NotFound.as_str(), format!("{target} is not part of {}", query.application))
             .exit(Exit::NotFound));
     }
-    let listed = Box::pin(namespace_secrets(cluster, &application, &target)).await;
+    let listed = Box::pin(namespace_secrets(cluster, scope.namespace(), &target)).await;
     let listed = unless_forbidden(listed, "the list of Secrets", &mut notes)?;
-    let secrets = Secrets::of(&listed, [&application]).union(&recorded_secrets(&history));
+    let secrets = Secrets::of(&listed, release.settings()).union(&recorded_secrets(&history));
     let live = async || cluster.get(&target).await.map_err(refusal);
     Ok(match query.part {
         Part::Manifest => {
@@ -84,9 +83,13 @@ fn unless_forbidden<T>(read: Result<Vec<T>, Error>, source: &str, notes: &mut Ve
 }
 
 /// The operator is not asked. What it may have looked up, and what a Pod may print, is in the Secrets of the namespace.
-async fn namespace_secrets(cluster: &Cluster, application: &Value, target: &ObjectRef) -> Result<Vec<Value>, Error> {
+async fn namespace_secrets(
+    cluster: &Cluster,
+    own_namespace: Option<&str>,
+    target: &ObjectRef,
+) -> Result<Vec<Value>, Error> {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
-    let namespace = [target.namespace.as_str(), text_of(&application["metadata"]["namespace"])];
+    let namespace = [target.namespace.as_str(), own_namespace.unwrap_or_default()];
     match namespace.into_iter().find(|it| !it.is_empty()) {
         // Release records have this label.
         Some(namespace) => cluster.list(&gvk, Some(namespace), "owner!=helm").await,

@@ -3,6 +3,8 @@
 
 export interface List<T> {
   items: T[];
+  /** What is missing from the list, and why. */
+  notes?: string[];
 }
 
 /** The result of `retry` and `skip`. */

@@ -1,5 +1,6 @@
 // A state is always shown as a word and an icon whose shape follows its tone, so that colour is never the only cue.
 
+import type { ApplicationRow } from "../api/documents";
 import { Icon } from "./icon";
 
 /** From the most to the least urgent. */
@@ -16,6 +17,14 @@ const STATES: Record<Tone, string[]> = {
 const TONE_OF = new Map(TONES.flatMap((tone) => STATES[tone].map((state) => [state, tone] as const)));
 
 export const toneOf = (state: string | null | undefined): Tone => TONE_OF.get(state ?? "") ?? "idle";
+
+/** A release without an operator stays `deployed` whatever its objects do, so their health takes that state's place. */
+export function shownState(
+  { state, ready, standaloneRelease }: Pick<ApplicationRow, "state" | "ready" | "standaloneRelease">,
+  health: string | null | undefined,
+): string {
+  return standaloneRelease && state === "deployed" && !ready && health ? health : state;
+}
 
 export const toneOfResult = (result: string): Tone =>
   result === "Succeeded" ? "good" : result === "HookCancelled" ? "idle" : "bad";

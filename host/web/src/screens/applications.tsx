@@ -12,7 +12,7 @@ import { Empty, PageHeader } from "../components/layout";
 import { Loaded, Warning } from "../components/loaded";
 import { OperatorNotice } from "../components/operator-notice";
 import { Paged } from "../components/paging";
-import { State, TONES, toneOf, toneOfResult } from "../components/state";
+import { shownState, State, TONES, toneOf, toneOfResult } from "../components/state";
 import { type Column, Table } from "../components/table";
 import { Relative } from "../components/time";
 import { matches, number } from "../format";
@@ -21,6 +21,7 @@ import { ModuleOrder } from "./module-order";
 
 const urgency = (state: string | null) => TONES.indexOf(toneOf(state));
 const kindOf = (row: Row) => (row.namespace === null ? "Module" : "Application");
+const withShownState = (row: Row): Row => ({ ...row, state: shownState(row, row.health) });
 
 /** The most urgent first, then by name. */
 function sorted(rows: Row[]): Row[] {
@@ -57,7 +58,7 @@ const COLUMNS: Column<Row>[] = [
       <>
         <a class="name" href={pageOf(row)}>
           <span class="muted">{row.namespace ?? "module"}/</span>
-          {row.name}
+          {row.standaloneRelease ?? row.name}
         </a>
         {row.message && <p class="muted clamp">{row.message}</p>}
       </>
@@ -127,7 +128,7 @@ function NoRows({ filtered }: { filtered: boolean }) {
   if (!filtered) {
     return (
       <Empty title="No applications yet">
-        <p>Create an Application in this cluster and it appears here. To try a package without a cluster:</p>
+        <p>Install a release or create an Application, and it appears here. To try a package without a cluster:</p>
         <Command line="barbless new hello && barbless dev hello" />
       </Empty>
     );
@@ -151,7 +152,7 @@ export function ApplicationsScreen() {
   const applications = useNamespaced<Row>("applications", namespace);
   const modules = useResource<List<Row>>(namespace ? null : "/api/ui/modules");
   const rows = useMemo(
-    () => sorted([...(applications.data?.items ?? []), ...(modules.data?.items ?? [])]),
+    () => sorted([...(applications.data?.items ?? []).map(withShownState), ...(modules.data?.items ?? [])]),
     [applications.data, modules.data],
   );
   const shown = rows.filter(
@@ -159,7 +160,7 @@ export function ApplicationsScreen() {
       (!state || row.state === state) &&
       (!health || row.health === health) &&
       (!kind || kindOf(row) === kind) &&
-      matches(search, spelled(row), row.package, row.version, row.message),
+      matches(search, spelled(row), row.standaloneRelease, row.package, row.version, row.message),
   );
   const hasModules = Boolean(modules.data?.items.length);
   // A user may have access to modules and to no application.
@@ -181,6 +182,12 @@ export function ApplicationsScreen() {
         </div>
         <OperatorNotice />
         <FallbackNote fallback={applications.fallback} />
+        {applications.data?.notes?.map((note) => (
+          <p key={note} class="note">
+            <Icon name="lock" />
+            <span>{note}</span>
+          </p>
+        ))}
         {onlyModules && <Warning error={applications.error} title="Applications are not shown" />}
         {!modules.error?.isForbidden && <Warning error={modules.error} title="Cannot load the modules" />}
         <Loaded resource={onlyModules ? modules : applications} what="the applications">

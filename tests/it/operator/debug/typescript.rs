@@ -55,7 +55,7 @@ fn interface(name: &str, schema: &Value) -> String {
 fn the_types_of_the_web_ui_are_those_of_the_documents() {
     let mut generated = format!(
         "// Generated from host/engine/src/documents. To update:\n// {REGENERATE}\n\n\
-         export interface List<T> {{\n  items: T[];\n}}\n"
+         export interface List<T> {{\n  items: T[];\n  /** What is missing from the list, and why. */\n  notes?: string[];\n}}\n"
     );
     generated.extend(barbless_engine::documents::schemas().iter().map(|(name, schema)| interface(name, schema)));
     if std::env::var_os("BARBLESS_UPDATE_DOCS").is_some_and(|it| it == "1") {

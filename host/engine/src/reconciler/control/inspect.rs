@@ -74,6 +74,11 @@ fn objects_of(plan: &Plan) -> impl Iterator<Item = (&String, &Value)> {
 }
 
 impl Inspection {
+    /// The application's own connection, which impersonates the ServiceAccount of its grant.
+    pub fn cluster(&self) -> &barbless_cluster::Cluster {
+        &self.parts.env.services.cluster
+    }
+
     /// Renders with the current values, by the code that an apply uses. Nothing is written and no hook runs.
     pub async fn render(&mut self) -> Result<(), Failure> {
         let configured = self.package.is_some() && self.parts.packages.data().values.is_some();

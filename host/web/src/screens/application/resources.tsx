@@ -9,6 +9,7 @@ import { Search } from "../../components/filters";
 import { Icon } from "../../components/icon";
 import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
+import { shownState } from "../../components/state";
 import { useFilters } from "../../router";
 import { ObjectDetails } from "./object";
 import { TreeGraph } from "./tree";
@@ -20,9 +21,9 @@ const NOTES_MAX = 5;
 const FITTING_MAX = 6;
 
 function rootOf({ application, objects }: Tree): TreeObject {
-  const { namespace, name, created, state, message } = application;
+  const { namespace, name, created, message } = application;
   const kind = namespace === null ? "Module" : "Application";
-  const health = { status: state, message: message ?? "" };
+  const health = { status: shownState(application, application.health), message: message ?? "" };
   const identity = { group: "deckhouse.io", version: "v1alpha1", uid: "" };
   return { ...identity, kind, namespace: namespace ?? "", name, created, health, children: objects };
 }

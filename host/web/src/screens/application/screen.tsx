@@ -8,7 +8,7 @@ import { RetryDialog, SkipDialog, UnskipDialog } from "../../components/actions"
 import { Icon } from "../../components/icon";
 import { Facts, Notice, PageHeader } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
-import { State } from "../../components/state";
+import { shownState, State } from "../../components/state";
 import { Relative } from "../../components/time";
 import { Version } from "../applications";
 import { QueuesOfSubject } from "../queues/screen";
@@ -116,7 +116,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
   return (
     <>
       <PageHeader
-        title={subject.name}
+        title={status.data?.standaloneRelease ?? subject.name}
         trail={
           subject.namespace === null
             ? [["Modules", "#/?kind=Module"]]
@@ -125,7 +125,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
                 [subject.namespace, `#/?${new URLSearchParams({ namespace: subject.namespace })}`],
               ]
         }
-        badges={status.data && <State state={status.data.state} />}
+        badges={status.data && <State state={shownState(status.data, status.data.health?.status)} />}
         actions={
           status.data &&
           !isStandalone && (

@@ -86,12 +86,13 @@ export function Why({ subject, status, why }: { subject: Subject; status: Status
   const diagnosis = why.data?.state === status.state ? why.data : undefined;
   const isReady = status.state === "Ready" || status.state === "deployed";
   const hasCauses = Boolean(diagnosis?.causes.length);
+  const needsAttention = hasCauses || (status.state === "deployed" && !status.ready);
   const hasFindings = hasCauses || (!isReady && Boolean(diagnosis?.tip || diagnosis?.next.length));
   const [open, setOpen] = useState(true);
-  const tone = isReady && hasCauses ? "warn" : toneOf(status.state);
+  const tone = isReady && needsAttention ? "warn" : toneOf(status.state);
   const state = status.state.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
   const isClean = diagnosis?.notes.length === 0;
-  const verdict = hasCauses ? ", but something needs attention" : isClean ? ". No problems found." : ".";
+  const verdict = needsAttention ? ", but something needs attention" : isClean ? ". No problems found." : ".";
   const ready = `${status.state === "Ready" ? "Ready" : "Deployed"}${verdict}`;
   return (
     <section class={`card why ${tone}`} aria-label="Diagnosis">
