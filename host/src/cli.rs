@@ -56,13 +56,10 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Install a Helm chart or a package: through the operator if the cluster has one, otherwise from this process.
-    #[command(mut_arg("context", |context| context.alias("kube-context")))]
     Install(Box<Install>),
     /// Upgrade a release to another version or other values.
-    #[command(mut_arg("context", |context| context.alias("kube-context")))]
     Upgrade(Box<Upgrade>),
     /// Uninstall a release.
-    #[command(mut_arg("context", |context| context.alias("kube-context")))]
     Uninstall(Box<Uninstall>),
     /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),

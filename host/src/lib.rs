@@ -8,6 +8,7 @@ mod attach_flags;
 pub mod build;
 pub mod cli;
 mod commands;
+mod connection;
 mod difference;
 mod local_cluster;
 mod local_package;

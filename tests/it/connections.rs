@@ -1,4 +1,4 @@
-//! Kubeconfigs, proxies and credential helpers, as the program finds them in its environment.
+//! Kubeconfigs, Helm's variables, proxies and credential helpers, as the program finds them in its environment.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -14,30 +14,65 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::support::{async_barbless_command, text};
 
-/// The method, target and authorization of each request.
+mod plugins;
+mod variables;
+
+/// The method, target, authorization, impersonation and user agent of each request.
 type Heard = Arc<Mutex<Vec<String>>>;
 
 /// A server that refuses everything, with its address.
 async fn recorder() -> (String, Heard) {
+    let refusal = (StatusCode::UNAUTHORIZED, [("www-authenticate", r#"Basic realm="r""#)]);
+    record(axum::Router::new().fallback(move || std::future::ready(refusal))).await
+}
+
+/// Serves `router`, and returns its address and its requests.
+async fn record(router: axum::Router) -> (String, Heard) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, heard) = (listener.local_addr().unwrap().to_string(), Heard::default());
+    let address = listener.local_addr().unwrap().to_string();
+    let heard = Heard::default();
     let log = Arc::clone(&heard);
-    let router = axum::Router::new().fallback(move |request: Request| {
-        let login = request.headers().get("authorization").map_or("", |it| it.to_str().unwrap());
-        log.lock().unwrap().push(format!("{} {} {login}", request.method(), request.uri()));
-        std::future::ready((StatusCode::UNAUTHORIZED, [("www-authenticate", r#"Basic realm="r""#)]))
-    });
+    let router = router.layer(axum::middleware::map_request(move |request: Request| {
+        let names = ["authorization", "impersonate-user", "impersonate-group", "user-agent"];
+        let values = names.iter().flat_map(|name| request.headers().get_all(*name)).map(|it| it.to_str().unwrap());
+        let values = Vec::from_iter(values).join(" ");
+        log.lock().unwrap().push(format!("{} {} {values}", request.method(), request.uri()));
+        std::future::ready(request)
+    }));
     tokio::spawn(axum::serve(listener, router).into_future());
     (address, heard)
+}
+
+/// The URL of an HTTP proxy that connects every tunnel to `address`.
+async fn proxy_to(address: &str) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let address = address.to_owned();
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = tokio::net::TcpStream::connect(&address).await.unwrap();
+            tokio::spawn(async move {
+                let mut head = Vec::new();
+                while !head.ends_with(b"\r\n\r\n") {
+                    head.push(client.read_u8().await?);
+                }
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+                tokio::io::copy_bidirectional(&mut client, &mut server).await
+            });
+        }
+    });
+    url
 }
 
 /// Returns standard error.
 async fn run(folder: &Path, line: &str, variables: &[(&str, &str)]) -> String {
     let mut command = async_barbless_command();
     command.args(line.split(' ')).current_dir(folder).env_clear().env("HOME", folder).envs(variables.iter().copied());
+    command.stdin(std::process::Stdio::null());
     text(&command.output().await.unwrap().stderr)
 }
 
@@ -227,7 +262,7 @@ async fn a_version_1_client_certificate_is_presented_to_a_verified_server() {
     certificate[version + 4] = 0;
     let pem = format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(&certificate));
     std::fs::write(folder.path().join("user.key"), user.signing_key.serialize_pem()).unwrap();
-    let credentials = json!({"client-certificate-data": STANDARD.encode(pem), "client-key": "user.key"});
+    let credentials = json!({"client-certificate-data": STANDARD.encode(&pem), "client-key": "user.key"});
 
     let tls = rustls::ServerConfig::builder()
         .with_client_cert_verifier(Arc::new(HasKey(user.signing_key.subject_public_key_info().into())))
@@ -254,4 +289,14 @@ async fn a_version_1_client_certificate_is_presented_to_a_verified_server() {
     assert!(heard.lock().unwrap().is_empty(), "{stderr}");
     let stderr = get("api.example.com").await;
     assert_heard(&heard, "GET /", &stderr);
+
+    // From a plugin, and through a proxy.
+    let status = json!({"clientCertificateData": pem, "clientKeyData": user.signing_key.serialize_pem()});
+    std::fs::write(folder.path().join("credential"), json!({"status": status}).to_string()).unwrap();
+    let cluster = json!({
+        "server": "https://api.example.com", "certificate-authority-data": STANDARD.encode(server.cert.pem()),
+        "proxy-url": proxy_to(url.trim_start_matches("https://")).await,
+    });
+    write_kubeconfig(folder.path(), &cluster, &json!({"exec": {"command": "/bin/cat", "args": ["credential"]}}));
+    assert_heard(&heard, "GET /", &run(folder.path(), "get --kubeconfig config", &[]).await);
 }

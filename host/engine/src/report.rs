@@ -9,6 +9,10 @@ use barbless_domain::reason::{Code, ExitClass};
 
 pub use barbless_domain::error::chain;
 
+/// The hint for a 401 of the API server.
+#[doc(hidden)]
+pub const LOG_IN_HINT: &str = "the credentials are missing, wrong or expired: log in again, or check the context";
+
 /// How the program ends. The numbers are documented in `docs/reference/errors.md` and never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
@@ -133,7 +137,8 @@ impl From<Failure> for Report {
 
 impl From<barbless_cluster::Error> for Report {
     fn from(error: barbless_cluster::Error) -> Self {
-        Self::new(error.reason(), error.chain())
+        let hint = (error.code() == Some(401)).then(|| LOG_IN_HINT.to_owned());
+        Self { hint, ..Self::new(error.reason(), error.chain()) }
     }
 }
 

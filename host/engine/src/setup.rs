@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use barbless_domain::reason::Code;
 use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Config, Sandbox, SandboxError};
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tower::ServiceBuilder;
 
-use crate::kubeconfig;
 #[doc(hidden)]
-pub use crate::kubeconfig::client::{client, is_unsupported_certificate};
-use crate::report::{Exit, Report};
+pub use crate::kubeconfig::client::{Authentication, authenticate, client};
+#[doc(hidden)]
+pub use crate::kubeconfig::{ConfigOverrides, LoadedConfig, Override, has_cluster, load_config};
+use crate::report::Report;
 
 /// A sandbox whose compiler is this program again, as a child with nothing but its standard streams.
 ///
@@ -73,68 +73,14 @@ pub fn default_cache() -> Option<PathBuf> {
     Some(base.join("barbless").join("components"))
 }
 
-/// How to reach a cluster, found as kubectl does: by this kubeconfig, that of `KUBECONFIG` or of the user, or else as the
-/// Pod that this runs in. With the cluster in words.
-///
-/// # Errors
-/// `BadKubeconfig`.
-pub async fn kube_config(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Config, String), Report> {
-    let kubeconfig = match path {
-        Some(path) => Kubeconfig::read_from(path).map_err(|error| {
-            let missing = || {
-                Report::new(Code::BadKubeconfig.as_str(), "there is no such file")
-                    .hint("check the path of --kubeconfig")
-            };
-            let report = if path.exists() { bad_kubeconfig(&error) } else { missing().exit(Exit::NotFound) };
-            report.at(path.display().to_string())
-        }),
-        None => kubeconfig::read().map_err(|error| bad_kubeconfig(&error)),
-    };
-    let is_named =
-        path.is_some() || context.is_some() || std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty());
-    let (mut config, context) = match kubeconfig {
-        Ok(kubeconfig) => {
-            let context = context.map(str::to_owned).or_else(|| kubeconfig.current_context.clone());
-            let options = KubeConfigOptions { context: context.clone(), ..KubeConfigOptions::default() };
-            let context = context.unwrap_or_default();
-            let proxy = kubeconfig::proxy_url(&kubeconfig, &context);
-            let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
-            let mut config = config.map_err(|error| bad_kubeconfig(&error))?;
-            let proxy = proxy.or_else(|| kubeconfig::proxy_of_environment(&config.cluster_url));
-            config.proxy_url = proxy.as_deref().map(kubeconfig::parse_proxy).transpose()?;
-            kubeconfig::trim_token_file(&mut config.auth_info);
-            Box::pin(kubeconfig::oidc::refresh(&mut config.auth_info, &kubeconfig::files(path))).await?;
-            (config, context)
-        }
-        Err(report) if is_named => return Err(report),
-        Err(report) => (kube::Config::incluster().map_err(|_| report)?, "in-cluster".to_owned()),
-    };
-    // A cluster asks again by itself, and knows when it did.
-    config.default_retry = false;
-    let words = format!("{context:?} at {}", config.cluster_url);
-    Ok((config, words))
-}
-
-/// A client of the cluster of [`kube_config`], and the cluster in words.
+/// A client of the cluster that kubectl would use with these flags, and a description of that cluster.
 ///
 /// # Errors
 /// `BadKubeconfig`.
 pub async fn connect(path: Option<&Path>, context: Option<&str>) -> Result<(kube::Client, String), Report> {
-    let (config, words) = kube_config(path, context).await?;
-    Ok((client(&config)?, words))
-}
-
-fn bad_kubeconfig(error: &(dyn std::error::Error + 'static)) -> Report {
-    // The parser's message quotes the surrounding lines, and so the credentials.
-    if let Some(KubeconfigError::Parse(error)) = error.downcast_ref() {
-        let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
-        return Report::new(
-            Code::BadKubeconfig.as_str(),
-            format!("the kubeconfig is malformed{}", place.unwrap_or_default()),
-        )
-        .hint("fix it, or pass another one with --kubeconfig");
-    }
-    Report::of(Code::BadKubeconfig.as_str(), error).hint("pass a kubeconfig with --kubeconfig")
+    let context = context.filter(|it| !it.is_empty()).map(|it| Override::new(it, "--context"));
+    let loaded = Box::pin(load_config(path, &ConfigOverrides { context, ..ConfigOverrides::default() })).await?;
+    Ok((client(&loaded.config)?, loaded.description))
 }
 
 /// A client that asks a router, with a namespace for what names none.

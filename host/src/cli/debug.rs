@@ -12,7 +12,7 @@ use super::Listing;
 /// Commands that need a kubeconfig.
 #[derive(Debug, Subcommand)]
 pub enum DebugCommand {
-    /// List the Applications of a cluster, or its releases if it has no operator.
+    /// List releases with their health, whether an operator or the command line installed them.
     #[command(visible_alias = "list", alias = "ls")]
     Get(Get),
     /// Show the state, conditions and recent runs of an application.
@@ -49,10 +49,10 @@ pub struct Connection {
     /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub kubeconfig: Option<PathBuf>,
-    /// Kubeconfig context to use.
-    #[arg(long, value_name = "NAME", help_heading = "Cluster")]
+    /// Kubeconfig context to use. Default: $HELM_KUBECONTEXT, or the current context.
+    #[arg(long, alias = "kube-context", value_name = "NAME", help_heading = "Cluster")]
     pub context: Option<String>,
-    /// User to impersonate.
+    /// User to impersonate. Default: $HELM_KUBEASUSER.
     #[arg(long = "as", value_name = "USER", help_heading = "Cluster")]
     pub as_user: Option<String>,
     /// Group to impersonate; may be repeated.
@@ -104,7 +104,7 @@ pub struct Named {
     /// The application, or module/NAME.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: String,
-    /// Namespace of the application. Default: the namespace of the current context.
+    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// The cluster.
@@ -129,7 +129,7 @@ pub struct Many {
     /// One application, module/NAME, or module/ for all modules. Default: all applications in the namespace.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
-    /// Namespace. Default: the namespace of the current context.
+    /// Namespace. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Applications in all namespaces.

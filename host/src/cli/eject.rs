@@ -14,7 +14,7 @@ pub struct Eject {
     /// The Application, or the release. It need not have an Application.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub name: String,
-    /// Namespace of the release. Default: the namespace of the current context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Do not ask for confirmation.

@@ -20,14 +20,14 @@ pub struct Health {
     /// Assess the manifests in this file (YAML or JSON, several documents or a List; `-` for standard input).
     #[arg(short, long, value_name = "FILE")]
     pub file: Vec<PathBuf>,
-    /// Namespace of the application. Default: the namespace of the current context.
+    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long, env = "BARBLESS_NAMESPACE")]
     pub namespace: Option<String>,
     /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Kubeconfig context to use.
-    #[arg(long, value_name = "NAME")]
+    /// Kubeconfig context to use. Default: $HELM_KUBECONTEXT, or the current context.
+    #[arg(long, alias = "kube-context", value_name = "NAME")]
     pub context: Option<String>,
     /// Also use this component, which must export assess-health; may be repeated.
     #[arg(long, value_name = "FILE")]

@@ -108,7 +108,7 @@ pub struct Replay {
     /// The application of the run, or module/NAME. Default: any application in the namespace.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
-    /// Namespace of the application. Default: the namespace of the current context.
+    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Folder in which `barbless dev --data-dir` stores its records. Default: query the operator, which needs the RBAC verb

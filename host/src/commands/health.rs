@@ -116,7 +116,8 @@ async fn of_application(
     connection.context.clone_from(&args.context);
     let session = Session::open(&connection).await?;
     // The flag can come from the environment, so a namespace in the name overrides it.
-    let scope = session.one(name, args.namespace.as_deref().filter(|it| !it.is_empty() && !name.contains(['/', '.'])))?;
+    let scope =
+        session.one(name, args.namespace.as_deref().filter(|it| !it.is_empty() && !name.contains(['/', '.'])))?;
     let cluster = &session.cluster;
     let release = session.release(&scope).await?;
     let id = release.id()?;

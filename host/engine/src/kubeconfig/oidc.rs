@@ -27,7 +27,7 @@ type Settings = HashMap<String, String>;
 type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Refreshes an expired token, and saves the new tokens in the one of `files` that has the old ones.
-pub(crate) async fn refresh(user: &mut AuthInfo, files: &[PathBuf]) -> Result<(), Report> {
+pub(super) async fn refresh(user: &mut AuthInfo, files: &[PathBuf]) -> Result<(), Report> {
     let Some(provider) = user.auth_provider.as_mut().filter(|it| it.name == "oidc") else { return Ok(()) };
     let settings = &mut provider.config;
     if !settings.contains_key(REFRESH_TOKEN) || settings.get(ID_TOKEN).is_some_and(|token| !is_expired(token)) {

@@ -6,12 +6,13 @@
 use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
-use axum::http::{Request, Response, StatusCode, header};
+use axum::http::{Request, StatusCode, header};
 use barbless_cluster::TrustStore;
 use barbless_domain::reason::Code;
 use barbless_domain::shard::Shard;
 use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
+use barbless_engine::setup::{self, Authentication};
 use barbless_inspect::endpoint::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::leader::NO_SUCH_HOOK;
@@ -19,14 +20,13 @@ use barbless_inspect::query::{ANSWER_BYTES, Options, Query, Scope, decode_error}
 use barbless_inspect::routing;
 use barbless_inspect::runs::keep_tail;
 use hyper_util::rt::TokioIo;
-use kube::client::ConfigExt as _;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tower::{BoxError, ServiceBuilder, ServiceExt as _};
+use tower::BoxError;
 
 use super::session::Session;
 
@@ -98,28 +98,37 @@ fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value
 
 async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
     // Before the connection is made: a credential plugin may wait for the user.
-    let mut request =
-        with_credentials(config, query).await.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &*error))?;
-    let tls = config.rustls_client_config().map_err(|error| {
-        if barbless_engine::setup::is_unsupported_certificate(&error) {
-            return Report::new(
-                Code::BadKubeconfig.as_str(),
-                "the operator accepts only X.509 version 3 client certificates",
-            )
-            .hint("save the output of `kubectl create token` and pass it with --operator-token-file");
+    let authentication = Box::pin(setup::authenticate(config)).await?;
+    match ask_as(session, &authentication, lease, query).await {
+        Err(report) if report.code == Code::Unauthorized && authentication.reject() => {
+            let renewed = Box::pin(setup::authenticate(config)).await?;
+            Box::pin(ask_as(session, &renewed, lease, query)).await
         }
-        Report::of(Code::BadKubeconfig.as_str(), &error)
-    })?;
-    if !tls.client_auth_cert_resolver.has_certs() {
+        answer => answer,
+    }
+}
+
+async fn ask_as(session: &Session, user: &Authentication, lease: &str, query: &Query) -> Result<Value, Report> {
+    if user.has_legacy_certificate {
+        return Err(Report::new(
+            Code::BadKubeconfig.as_str(),
+            "the operator accepts only X.509 version 3 client certificates",
+        )
+        .hint("save the output of `kubectl create token` and pass it with --operator-token-file"));
+    }
+    let request = Request::get(query.uri()).header(header::HOST, SERVER_NAME).body(Body::empty());
+    let mut request = request.map_err(|error| Report::of(Code::BadArguments.as_str(), &error))?;
+    request.headers_mut().extend(user.headers.clone());
+    if !user.tls.client_auth_cert_resolver.has_certs() {
         // The kubeconfig of a development cluster has no credentials. That cluster accepts any token; no other does.
         request.headers_mut().entry(header::AUTHORIZATION).or_insert(header::HeaderValue::from_static("Bearer none"));
     }
     let name = ServerName::try_from(SERVER_NAME).expect("the constant is a host name");
-    let stream =
-        TlsConnector::from(Arc::new(tls)).connect(name, dial(session, lease).await?).await.map_err(|error| {
-            Report::of(Code::OperatorNotVerified.as_str(), &error)
-                .hint("no credentials were sent; check --operator-namespace and --operator-address")
-        })?;
+    let connector = TlsConnector::from(Arc::new(user.tls.clone()));
+    let stream = connector.connect(name, dial(session, lease).await?).await.map_err(|error| {
+        Report::of(Code::OperatorNotVerified.as_str(), &error)
+            .hint("no credentials were sent; check --operator-namespace and --operator-address")
+    })?;
     exchange(stream, request).await
 }
 
@@ -148,6 +157,7 @@ async fn configuration(session: &Session) -> Result<kube::Config, Report> {
     let bundle = TrustStore::new(session.cluster.clone(), namespace, None).bundle().await.map_err(refusal)?;
     let bundle = bundle.ok_or_else(|| no_operator(namespace, "no operator has published its CA"))?;
     let mut config = kube::Config::new(session.config.cluster_url.clone());
+    config.headers.clone_from(&session.config.headers);
     config.root_cert =
         Some(CertificateDer::pem_slice_iter(bundle.as_bytes()).map_while(Result::ok).map(|it| it.to_vec()).collect());
     match &session.args.operator_token_file {
@@ -155,24 +165,14 @@ async fn configuration(session: &Session) -> Result<kube::Config, Report> {
             let bytes =
                 barbless_engine::bundle::read_bounded(file.as_ref(), 64 * 1024).map_err(|report| report.at(file))?;
             config.auth_info.token = Some(String::from_utf8_lossy(&bytes).trim().into());
-            config.auth_info.impersonate.clone_from(&session.args.as_user);
-            config.auth_info.impersonate_groups = Some(session.args.as_group.clone());
+            config.auth_info.impersonate.clone_from(&session.config.auth_info.impersonate);
+            config.auth_info.impersonate_groups.clone_from(&session.config.auth_info.impersonate_groups);
         }
         None => config.auth_info.clone_from(&session.config.auth_info),
     }
     // The operator has no use for it.
     config.auth_info.password = None;
     Ok(config)
-}
-
-/// The request as the client library would send it: with the token of a file or a plugin, and with impersonation.
-async fn with_credentials(config: &kube::Config, query: &Query) -> Result<Request<Body>, BoxError> {
-    let request = Request::get(query.uri()).header(header::HOST, SERVER_NAME).body(Body::empty())?;
-    let echo = ServiceBuilder::new()
-        .option_layer(config.auth_layer()?)
-        .layer(config.extra_headers_layer()?)
-        .service_fn(|request: Request<Body>| std::future::ready(Ok::<_, BoxError>(Response::new(request))));
-    Ok(echo.oneshot(request).await?.into_body())
 }
 
 async fn dial(session: &Session, lease: &str) -> Result<Box<dyn Stream>, Report> {
