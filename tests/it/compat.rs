@@ -1,11 +1,17 @@
 //! What earlier releases stored and offered still works. See `docs/reference/compatibility.md`.
 
 mod authority;
+mod charts;
 mod interfaces;
+#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
 #[path = "../compat/0.1.0/library.rs"]
 mod library_0_1_0;
+#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
 #[path = "../compat/0.1.1/library.rs"]
 mod library_0_1_1;
+#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
+#[path = "../compat/0.1.2/library.rs"]
+mod library_0_1_2;
 mod stored;
 
 use std::path::PathBuf;
@@ -31,7 +37,8 @@ struct Release {
 
 const V0_1_0: Release = Release { version: "0.1.0", operator_namespace: "default" };
 const V0_1_1: Release = Release { version: "0.1.1", operator_namespace: "barbless-system" };
-const RELEASES: [Release; 2] = [V0_1_0, V0_1_1];
+const V0_1_2: Release = Release { version: "0.1.2", operator_namespace: "barbless-system" };
+const RELEASES: [Release; 3] = [V0_1_0, V0_1_1, V0_1_2];
 
 impl Release {
     fn fixture(self, name: &str) -> PathBuf {

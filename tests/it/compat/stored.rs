@@ -16,12 +16,15 @@ fn the_components_load() {
     }
 }
 
-/// The hook `license` has `cluster` and `http` responses, and `program` is in a `process-hooks` component.
+/// The hook `license` has `cluster` and `http` responses, and `program` is in a `process-hooks` component. The hooks of
+/// 0.1.2 are JavaScript, and those with a colon belong to attachments.
 #[test]
 fn recorded_runs_are_listed_and_replay_identically() {
-    for (release, hooks) in
-        [(V0_1_0, &["index", "token"][..]), (V0_1_1, &["index", "license", "program", "ready", "token"])]
-    {
+    for (release, hooks) in [
+        (V0_1_0, &["index", "token"][..]),
+        (V0_1_1, &["index", "license", "program", "ready", "token"]),
+        (V0_1_2, &["image-mirror:rewrite", "license", "team:label", "team:replicas", "token"]),
+    ] {
         let state = RecordedState::unpack(release);
         let (data_dir, recorded) = (state.path("operator"), state.json("runs.json"));
         let listed = stdout(&["runs", "--data-dir", &data_dir, "--show-secrets", "-o", "json"]);
@@ -42,6 +45,7 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
     for (release, expected) in [
         (V0_1_0, json!([[1, {"word": "first"}, 2, 0], [2, {"word": "second"}, 2, 0]])),
         (V0_1_1, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
+        (V0_1_2, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
     ] {
         let cluster = RecordedCluster::start(release).await;
         for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
@@ -98,12 +102,19 @@ async fn a_release_of_0_1_1_keeps_names_passwords_and_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_0_1_2_keeps_names_passwords_and_keys() {
+    assert_kept_through_changes_and_restarts(V0_1_2, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_suspended_application_resumes_with_its_password() {
-    let cluster = RecordedCluster::start(V0_1_1).await;
-    let secret = async || cluster.find("v1", "Secret", "team-a", "dependent").await;
-    assert_eq!(secret().await, None);
-    let operator = cluster.operator(&[]).await;
-    let resumed = eventually("the resumed Secret", async || secret().await.ok_or_else(String::new)).await;
-    assert_eq!(resumed["data"], cluster.state.json("suspended.json")["data"]);
-    operator.stop().await;
+    for release in [V0_1_1, V0_1_2] {
+        let cluster = RecordedCluster::start(release).await;
+        let secret = async || cluster.find("v1", "Secret", "team-a", "dependent").await;
+        assert_eq!(secret().await, None);
+        let operator = cluster.operator(&[]).await;
+        let resumed = eventually("the resumed Secret", async || secret().await.ok_or_else(String::new)).await;
+        assert_eq!(resumed["data"], cluster.state.json("suspended.json")["data"]);
+        operator.stop().await;
+    }
 }
