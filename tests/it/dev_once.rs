@@ -68,9 +68,7 @@ fn a_crd_that_cannot_be_applied_ends_the_run_of_a_platform() {
         ("modules/shop/module.yaml", "name: shop"),
         ("modules/shop/crds/a.yaml", crd),
     ]);
-    let output = barbless(&["dev", platform.path().to_str().unwrap(), "--once", "--timeout", "60", "-o", "json"]);
-    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(summary["ok"], false, "{summary}");
+    let (summary, _) = run_once(&platform, 6);
+    assert_eq!(summary["error"]["code"], "ClusterScopeNotGranted", "{summary}");
     assert_eq!(summary["error"]["place"], "shop", "{summary}");
-    assert_ne!(summary["error"]["code"], "TimedOut", "{summary}");
 }
