@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::DevCluster;
-use barbless_domain::event::{Desired, Event};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::Event;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
@@ -71,9 +72,7 @@ async fn main() {
         Services::temporary(cluster, Sandbox::new(Config::new(Compiler::InProcess)).unwrap(), "bench", platform);
     let instance = Instance::new(id, Arc::new(Folder::new(package.path())), Grants::AsAsked);
     let handle = reconciler::start(Arc::clone(&services), instance);
-    handle
-        .send(Event::Observed(Desired { version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() }))
-        .await;
+    handle.send(Event::Input(Box::new(ApplicationInput::of_version("1.0.0", json!({}))))).await;
     let ready = handle.wait_for(|app| app.is_idle() && app.status().summary.state == "Ready");
     assert!(tokio::time::timeout(Duration::from_secs(60), ready).await.is_ok(), "{:?}", handle.state().status());
 

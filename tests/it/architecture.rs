@@ -196,9 +196,10 @@ fn crates_know_only_those_that_the_design_allows() {
         ("barbless-yaml", [].as_slice()),
         ("barbless-goregex", &[]),
         ("barbless-compat", &[]),
-        ("barbless-domain", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
+        ("barbless-api", &[]),
+        ("barbless-domain", &["barbless-api", "barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain", "barbless-sdk"]),
-        ("barbless-cluster", &["barbless-domain", "barbless-yaml"]),
+        ("barbless-cluster", &["barbless-api", "barbless-domain", "barbless-yaml"]),
         ("barbless-template", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
         (
@@ -284,8 +285,8 @@ fn the_command_line_imports_the_operator_only_to_run_one() {
 fn heavy_dependencies_stay_in_their_crates() {
     let rules: [(&str, &[&str]); 6] = [
         ("wasmtime", &["barbless-sandbox"]),
-        ("kube", &["barbless-cluster", "barbless-engine", "barbless-operator", "barbless"]),
-        ("k8s-openapi", &["barbless-cluster", "barbless"]),
+        ("kube", &["barbless-api", "barbless-cluster", "barbless-engine", "barbless-operator", "barbless"]),
+        ("k8s-openapi", &["barbless-api", "barbless-cluster", "barbless"]),
         ("axum", &["barbless", "barbless-engine", "barbless-operator", "barbless-devcluster"]),
         ("clap", &["barbless", "barbless-engine", "barbless-operator"]),
         ("anyhow", &["barbless"]),

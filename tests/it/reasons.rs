@@ -13,7 +13,7 @@ use crate::support::{barbless, root, text};
 const SKIPPED: &str = "node_modules tests tests.rs benches examples target domain/src/fixtures.rs reason/table.rs \
     host/scaffold host/devcluster host/health host/jq host/quickjs guest-sdk/macros \
     template/src/funcs template/src/gofmt template/src/gofmt.rs template/src/yaml template/src/generated \
-    template/src/object.rs template/src/chart.rs template/src/render.rs cluster/src/crd cluster/src/crd.rs";
+    template/src/object.rs template/src/chart.rs template/src/render.rs api/src/crd api/src/crd.rs";
 
 /// PascalCase literals that are not reason codes. The kinds in files named `kinds.rs` need no entry.
 const OTHER_WORDS: &[&str] = &[

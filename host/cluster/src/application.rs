@@ -1,55 +1,29 @@
 //! Application objects: seen, marked, shown.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use barbless_domain::event::{Desired, Failure, Recorded, RefusedRequest};
+use barbless_domain::application::status;
+use barbless_domain::event::Failure;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
 use barbless_domain::request::Requests;
-use barbless_domain::resources::ResourceRequest;
-use barbless_domain::run::RunRecord;
-use barbless_domain::update::{UpdateSpec, UpdateStatus};
+use barbless_domain::update::UpdateStatus;
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::Cluster;
-use crate::crd::{
-    Application, ApplicationSpec, ApplicationStatus, Condition, CurrentVersion, FINALIZER, GROUP, Maintenance,
-    PendingDeletion, RecentRun, Summary, UpdateMode, VERSION,
-};
+use crate::crd::{ApplicationSpec, ApplicationStatus, FINALIZER, GROUP, PendingDeletion, VERSION};
 use crate::error::Error;
-use crate::event::seconds;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, ESTABLISH_WAIT};
 use crate::request::{Target, annotation, metadata};
+use crate::seen::parse;
 use crate::watch::{WatchEvent, WatchSpec};
+use crate::{Cluster, SeenApplication};
 
 pub(crate) const MANAGER: &str = "barbless";
 /// For what a user does through us, as another tool of theirs would.
 pub(crate) const USER_MANAGER: &str = "barbless-cli";
-
-/// An Application that was seen.
-#[derive(Debug, Clone, PartialEq)]
-pub struct SeenApplication {
-    /// Which.
-    pub id: ApplicationId,
-    /// Its uid, for Events.
-    pub uid: String,
-    /// What it wants, as the pipeline reads it.
-    pub desired: Desired,
-    /// The whole object.
-    pub application: Arc<Application>,
-}
-
-impl SeenApplication {
-    /// Whether the [`FINALIZER`] is on it.
-    #[must_use]
-    pub fn has_finalizer(&self) -> bool {
-        self.application.metadata.finalizers.iter().flatten().any(|it| it == FINALIZER)
-    }
-}
 
 /// What happens to Applications.
 #[derive(Debug, Clone, PartialEq)]
@@ -176,94 +150,6 @@ pub(crate) fn reference(id: &ApplicationId) -> ObjectRef {
         return crate::module::reference(crate::module::MODULE, id.name());
     }
     ObjectRef { gvk: gvk(), namespace: id.namespace().to_owned(), name: id.name().to_owned() }
-}
-
-pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
-    let text = |field: &str| metadata(object, field).unwrap_or_default().to_owned();
-    let generation = object.pointer("/metadata/generation").and_then(Value::as_i64).unwrap_or_default();
-    let bad = |reason, why: String| MalformedApplication {
-        namespace: text("namespace"),
-        name: text("name"),
-        generation,
-        reason,
-        why,
-    };
-    let id = ApplicationId::new(&text("namespace"), &text("name"));
-    let id = id.map_err(|error| bad(Code::BadName.as_str(), error.to_string()))?;
-    let application: Application = serde_json::from_value(object.clone())
-        .map_err(|error| bad(Code::BadApplication.as_str(), error.to_string()))?;
-    let id = id.with_release(object["spec"]["release"]["name"].as_str());
-    let id = id.map_err(|error| bad(Code::BadName.as_str(), format!("spec.release.name: {error}")))?;
-    let mut desired = desired(&application);
-    for (field, hint) in [
-        ("settingsVersion", "settings are not converted: write them for the schema of spec.packageVersion"),
-        ("releaseChannel", "to follow a channel, set spec.update.channel"),
-    ] {
-        if !object["spec"][field].is_null() {
-            let failure = Code::FieldHasNoEffect.failure("has no effect").hint(hint);
-            desired.refused.push(RefusedRequest { place: format!("spec.{field}"), failure });
-        }
-    }
-    Ok(SeenApplication { id, uid: text("uid"), desired, application: Arc::new(application) })
-}
-
-/// What an Application wants, as the pipeline reads it.
-fn desired(application: &Application) -> Desired {
-    let Application { metadata, spec, status } = application;
-    let requests = metadata.annotations.as_ref().map(Requests::of).unwrap_or_default();
-    let resource_requests = spec.resource_requests.iter().map(|request| ResourceRequest {
-        kind: format!("{:?}", request.kind),
-        name: request.name.clone(),
-        replicas: request.replicas,
-        containers: request.containers.iter().map(|it| (it.name.clone(), it.resources.clone())).collect(),
-    });
-    let mut desired = requests.onto(Desired {
-        generation: metadata.generation.unwrap_or_default(),
-        version: spec.package_version.strip_prefix('v').unwrap_or(&spec.package_version).to_owned(),
-        settings: spec.settings.clone().unwrap_or_else(|| json!({})),
-        maintenance: spec.maintenance == Some(Maintenance::NoResourceReconciliation),
-        deleting: metadata.deletion_timestamp.is_some(),
-        // A word that this version does not know: the deletion begins anew, which is safe.
-        deletion_step: status.as_ref().and_then(step_of),
-        resource_requests: resource_requests.collect(),
-        recorded: status.as_ref().map(recorded).unwrap_or_default(),
-        ..Desired::default()
-    });
-    if let Some(update) = &spec.update {
-        let policy = UpdateSpec::of(&json!({"update": update}));
-        let no_source = (!policy.has_policy() && update.mode != UpdateMode::Manual).then(|| {
-            Code::UpdatesAreManual
-                .failure("it names no versions to follow, so none is installed automatically")
-                .hint("set spec.update.versions or spec.update.channel")
-        });
-        let failure = policy.problem().cloned().or(no_source);
-        desired.refused.extend(failure.map(|failure| RefusedRequest { place: "spec.update".to_owned(), failure }));
-    }
-    if let Some(release) = spec.release.as_ref().map(|it| json!(it)) {
-        desired.refused.extend(barbless_domain::release::spec::ReleaseSpec::refusal(&release));
-        // A loop that gets only `Desired` reads the options if this is not empty.
-        desired.retry.push_str(&barbless_domain::values::digest(&release));
-    }
-    let attachments = spec.attachments().fields;
-    if !attachments.is_empty() {
-        desired.retry.push_str(&barbless_domain::values::digest(&attachments.into()));
-    }
-    if let Some(drift) = &spec.drift_detection {
-        // A change of it starts a reconciliation, which sets up the watches.
-        desired.retry.push_str(&barbless_domain::values::digest(&json!(drift)));
-    }
-    desired
-}
-
-pub(crate) fn recorded(status: &ApplicationStatus) -> Recorded {
-    let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.status == "True");
-    Recorded {
-        generation: status.observed_generation.unwrap_or_default(),
-        version: status.current_version.as_ref().map(|current| current.version.clone()),
-        installed: holds("Installed"),
-        updated: holds(Code::UpdateInstalled.as_str()),
-        suspension_step: status.suspension_step.as_deref().and_then(|step| serde_json::from_value(step.into()).ok()),
-    }
 }
 
 impl Cluster {
@@ -584,24 +470,11 @@ impl Cluster {
     pub async fn write_status(
         &self,
         id: &ApplicationId,
-        mut status: ApplicationStatus,
+        status: ApplicationStatus,
         now: Timestamp,
     ) -> Result<bool, Error> {
         self.change_status(&reference(id), |before, is_deleted| {
-            keep_transitions(&mut status.conditions, before, now);
-            let mut status = status.clone();
-            status.suspension_step.clone_from(&before.suspension_step);
-            status.update.clone_from(&before.update);
-            // A process that has applied nothing yet leaves what an earlier one has applied.
-            if status.current_version.is_some() && status.last_applied_configuration.is_none() {
-                status.last_applied_configuration.clone_from(&before.last_applied_configuration);
-                status.urls.clone_from(&before.urls);
-                status.outputs.clone_from(&before.outputs);
-            }
-            // Somebody else may have brought the deletion further.
-            if is_deleted && step_of(before) > step_of(&status) {
-                status.deletion_step.clone_from(&before.deletion_step);
-            }
+            let status = status::merged(status.clone(), before, is_deleted, now);
             (status != *before).then_some(status)
         })
         .await
@@ -630,13 +503,8 @@ impl Cluster {
         pending_deletion: Option<PendingDeletion>,
         now: Timestamp,
     ) -> Result<bool, Error> {
-        let refusal = ApplicationStatus::from(status);
         self.change_status(target, |before, _| {
-            let ApplicationStatus { observed_generation, mut conditions, summary, .. } = refusal.clone();
-            keep_transitions(&mut conditions, before, now);
-            let pending_deletion = pending_deletion.clone();
-            let status =
-                ApplicationStatus { observed_generation, conditions, summary, pending_deletion, ..before.clone() };
+            let status = status::refusal(status, pending_deletion.clone(), before, now);
             (status != *before).then_some(status)
         })
         .await
@@ -651,8 +519,8 @@ impl Cluster {
     pub async fn persist_deletion_step(&self, id: &ApplicationId, step: DeletionStep) -> Result<bool, Error> {
         let target = reference(id);
         let written = self.change_status(&target, |before, _| {
-            let status = ApplicationStatus { deletion_step: word(step), ..before.clone() };
-            (step_of(before) < Some(step)).then_some(status)
+            let status = ApplicationStatus { deletion_step: Some(step.as_str().to_owned()), ..before.clone() };
+            (status::deletion_step(before) < Some(step)).then_some(status)
         });
         Ok(written.await?.is_some())
     }
@@ -663,7 +531,8 @@ impl Cluster {
     /// If the API server refuses or does not answer.
     pub async fn persist_suspension_step(&self, id: &ApplicationId, step: Option<DeletionStep>) -> Result<(), Error> {
         let change = |before: &ApplicationStatus, _| {
-            Some(ApplicationStatus { suspension_step: step.and_then(word), ..before.clone() }).filter(|it| it != before)
+            Some(ApplicationStatus { suspension_step: step.map(|it| it.as_str().to_owned()), ..before.clone() })
+                .filter(|it| it != before)
         };
         self.change_status(&reference(id), change).await.map(drop)
     }
@@ -717,80 +586,7 @@ enum Write {
     Status(Value),
 }
 
-/// Gives conditions the times of those that were there, where their status is the same.
-fn keep_transitions(conditions: &mut [Condition], before: &ApplicationStatus, now: Timestamp) {
-    for condition in conditions {
-        let mut known = before.conditions.iter();
-        let same = known.find(|it| it.kind == condition.kind && it.status == condition.status);
-        condition.last_transition_time = match same {
-            Some(same) if !same.last_transition_time.is_empty() => same.last_transition_time.clone(),
-            _ => seconds(now),
-        };
-    }
-}
-
-/// The step of a deletion that a status has.
-fn step_of(status: &ApplicationStatus) -> Option<DeletionStep> {
-    serde_json::from_value(status.deletion_step.clone()?.into()).ok()
-}
-
-/// The word of a step.
-fn word(step: DeletionStep) -> Option<String> {
-    serde_json::to_value(step).ok()?.as_str().map(str::to_owned)
-}
-
 /// An answer of the API server about an Application.
-fn seen(id: &ApplicationId, object: &Value) -> Result<SeenApplication, Error> {
+pub(crate) fn seen(id: &ApplicationId, object: &Value) -> Result<SeenApplication, Error> {
     parse(object).map_err(|bad| Error::Malformed { object: format!("Application {id}"), why: bad.why })
-}
-
-impl From<&barbless_domain::status::Status> for ApplicationStatus {
-    fn from(status: &barbless_domain::status::Status) -> Self {
-        Self {
-            observed_generation: Some(status.observed_generation),
-            conditions: status
-                .published_conditions()
-                .iter()
-                .map(|condition| Condition {
-                    kind: condition.kind.clone(),
-                    status: condition.status.clone(),
-                    reason: condition.reason.clone(),
-                    message: condition.message.clone(),
-                    last_transition_time: String::new(),
-                    observed_generation: Some(status.observed_generation),
-                })
-                .collect(),
-            current_version: status
-                .current_version
-                .as_ref()
-                .map(|version| CurrentVersion { version: version.clone(), channel: String::new() }),
-            summary: Some(Summary {
-                state: status.summary.state.clone(),
-                message: status.summary.message.clone(),
-                tip: status.summary.tip.clone(),
-            }),
-            deletion_step: status.deletion_step.and_then(word),
-            health: status.health.as_deref().cloned(),
-            tracking: status.tracking.as_ref().and_then(|tracking| serde_json::to_value(tracking).ok()),
-            ..Self::default()
-        }
-    }
-}
-
-impl From<&RunRecord> for RecentRun {
-    fn from(record: &RunRecord) -> Self {
-        Self {
-            id: record.id.cast_signed(),
-            hook: record.hook.clone(),
-            binding: record.trigger.as_str().to_owned(),
-            result: record.end.reason().to_owned(),
-            start_time: seconds(Timestamp::from_millisecond(record.started_unix_ms.cast_signed()).unwrap_or_default()),
-        }
-    }
-}
-
-impl From<&barbless_domain::approval::PendingDeletion> for PendingDeletion {
-    fn from(pending: &barbless_domain::approval::PendingDeletion) -> Self {
-        Self { id: pending.id.clone(), objects: pending.objects.clone() }
-    }
 }

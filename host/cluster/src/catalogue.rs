@@ -1,5 +1,6 @@
 //! PackageRepositories, ApplicationPackages and ApplicationPackageVersions: read and written as JSON.
 
+use barbless_domain::application::status::whole_seconds;
 use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::catalogue::usage::{Kind, Write};
 use barbless_domain::catalogue::{
@@ -13,7 +14,6 @@ use futures::stream::BoxStream;
 use serde_json::{Value, json};
 
 use crate::application::MANAGER;
-use crate::event::seconds;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
 use crate::request::Target;
 use crate::{Cluster, Error, Observation, WatchSpec};
@@ -151,7 +151,7 @@ impl Cluster {
             "message": conditions[0]["message"], "conditions": conditions,
         });
         if let Some(packages) = packages {
-            fields["syncTime"] = seconds(jiff::Timestamp::now()).into();
+            fields["syncTime"] = whole_seconds(jiff::Timestamp::now()).into();
             (fields["packages"], fields["packagesCount"]) = (packages.into(), packages.len().into());
         }
         self.update_status(&reference(Kind::Repository, name), |status| {
@@ -258,6 +258,6 @@ pub(crate) fn conditions(kind: &str, outcome: Result<&str, &Failure>) -> Value {
         Err(Failure { reason, message, .. }) => ("False", reason.as_str(), message.clone()),
     };
     let message: String = message.chars().take(MESSAGE_CHARACTERS).collect();
-    let now = seconds(jiff::Timestamp::now());
+    let now = whole_seconds(jiff::Timestamp::now());
     json!([{"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": now}])
 }

@@ -3,6 +3,7 @@
 //! One Event per application, reason and message; a repetition raises its count. Writing an Event never fails the work
 //! that it is about: a failure is only logged.
 
+use barbless_domain::application::status::whole_seconds;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -81,7 +82,7 @@ impl Cluster {
         };
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        let time = seconds(now);
+        let time = whole_seconds(now);
         let event = json!({
             "apiVersion": "v1", "kind": "Event",
             "metadata": {"name": target.name, "namespace": target.namespace},
@@ -104,10 +105,4 @@ impl Cluster {
             created => created.map(drop),
         }
     }
-}
-
-/// RFC 3339 with whole seconds, as `metav1.Time` has it.
-pub(crate) fn seconds(time: Timestamp) -> String {
-    let whole = Timestamp::from_second(time.as_second()).unwrap_or(time);
-    whole.to_string()
 }

@@ -1,27 +1,20 @@
-//! Reads the options of an Application, and finds out whether its deletion keeps the release.
+//! Reads the input of a live Application, and finds out whether its deletion keeps the release.
 //!
 //! The garbage collector removes the finalizer `orphan` moments after `kubectl delete --cascade=orphan`, so an operator that
 //! is down or busy never sees it. Before that, it removes the owner reference from every dependent. Each Application
 //! therefore has one dependent, an empty ControllerRevision, whose missing owner reference is the lasting evidence.
 
-use std::collections::BTreeMap;
-
-use barbless_domain::attachment::AttachmentSpec;
-use barbless_domain::event::Desired;
+use barbless_domain::application::{ApplicationInput, Retention, UnclaimedRelease};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::input::{ApplicationInput, ApplicationOptions, Retention, UnclaimedRelease};
 use barbless_domain::operation::Propagation;
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{RemovalInput, plan_removal};
-use barbless_domain::request::Requests;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::application::{MANAGER, reference};
-use crate::crd::{ApplicationSpec, DeletionPolicy, GROUP, VERSION};
+use crate::crd::{DeletionPolicy, GROUP, VERSION};
 use crate::request::{Target, annotation, metadata};
-use crate::{Cluster, Error, SeenApplication, harmless};
+use crate::{Cluster, Error, SeenApplication, SeenModule, harmless};
 
 /// On a marker: the UID of its Application.
 const MARKER_OF: &str = "packages.deckhouse.io/application-uid";
@@ -41,65 +34,26 @@ fn is_refusal(error: &Error) -> bool {
 }
 
 #[doc(hidden)]
-impl ApplicationSpec {
-    /// Internal. Its patches, hooks and extensions.
-    #[must_use]
-    pub fn attachments(&self) -> AttachmentSpec {
-        AttachmentSpec::of(&json!({"patches": self.patches, "hooks": self.hooks, "extensions": self.extensions}))
-    }
-
-    /// Internal. The same spec with these attachments.
-    #[must_use]
-    pub fn with_attachments(self, attachments: &AttachmentSpec) -> Self {
-        let list = |field: &str| attachments.fields.get(field).and_then(Value::as_array).cloned().unwrap_or_default();
-        Self { patches: list("patches"), hooks: list("hooks"), extensions: list("extensions"), ..self }
-    }
-}
-
-impl SeenApplication {
-    /// Internal. Its options, without [`Cluster::retention`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn options(&self) -> ApplicationOptions {
-        let (annotations, spec) = (self.application.metadata.annotations.as_ref(), &self.application.spec);
-        let mut options = ApplicationOptions::of(annotations.unwrap_or(&BTreeMap::new()), &json!(spec.drift_detection));
-        options.release = ReleaseSpec::of(&json!(spec.release));
-        options.attachments = spec.attachments();
-        options
-    }
-
-    /// Internal. Whether this is an earlier state of the object than `other`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_older_than(&self, other: &Self) -> bool {
-        let version = |it: &Self| it.application.metadata.resource_version.as_ref()?.parse::<u128>().ok();
-        self.desired.generation < other.desired.generation
-            || version(self).zip(version(other)).is_some_and(|(a, b)| a < b)
-    }
-}
-
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The requests and options of the live Application or Module; the defaults if there is none.
+    /// Internal. The input of the live Application or Module, with its retention; the default if there is none.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn live_input(&self, id: &ApplicationId) -> Result<ApplicationInput, Error> {
         let object = match self.get(&reference(id)).await {
-            Err(Error::KindNotServed { .. }) => Value::Null,
-            found => found?.unwrap_or_default(),
+            Err(Error::KindNotServed { .. }) => None,
+            found => found?,
         };
-        let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
-        let mut options = ApplicationOptions::of(&annotations, &object["spec"]["driftDetection"]);
-        options.release = ReleaseSpec::of(&object["spec"]["release"]);
-        options.attachments = AttachmentSpec::of(&object["spec"]);
-        if !id.is_module()
-            && metadata(&object, "deletionTimestamp").is_some()
-            && let Ok(seen) = crate::application::parse(&object)
-        {
-            options.retention = self.retention(&seen).await?;
+        let Some(object) = object else { return Ok(ApplicationInput::default()) };
+        if id.is_module() {
+            return Ok(SeenModule::input_of(&object));
         }
-        Ok(ApplicationInput { desired: Requests::of(&annotations).onto(Desired::default()), options })
+        let seen = crate::application::seen(id, &object)?;
+        let mut input = seen.input();
+        if seen.is_deleting() {
+            input.observed.retention = self.retention(&seen).await?;
+        }
+        Ok(input)
     }
 
     /// Internal. Why the release of an Application that is being deleted stays, if it does.
@@ -108,11 +62,9 @@ impl Cluster {
     /// If that cannot be found out. The deletion has to wait then.
     pub async fn retention(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
         let SeenApplication { id, uid, application, .. } = seen;
-        if application.spec.deletion_policy == Some(DeletionPolicy::Orphan) {
-            return Ok(Some(Retention::DeletionPolicy));
-        }
-        if application.metadata.finalizers.iter().flatten().any(|it| it == "orphan") {
-            return Ok(Some(Retention::Cascade));
+        let finalizers = application.metadata.finalizers.as_deref().unwrap_or_default();
+        if let Some(requested) = Retention::requested(&application.spec, finalizers) {
+            return Ok(Some(requested));
         }
         let is_orphaned = match self.marker(id).await {
             Ok(Some(marker)) => Ok(annotation(&marker, MARKER_OF) == Some(uid) && !is_owned_by(&marker, uid)),
@@ -180,11 +132,10 @@ impl Cluster {
     }
 
     async fn retention_of_earlier_release(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
-        let SeenApplication { id, application, desired, .. } = seen;
-        let is_uninstalling = desired.deletion_step.is_some_and(|step| step != DeletionStep::Finalize);
-        // Not `currentVersion`, which shows the version of a kept release as soon as the package is loaded.
-        let has_applied = application.status.as_ref().is_some_and(|it| it.last_applied_configuration.is_some());
-        if has_applied || is_uninstalling || self.is_namespace_terminating(id).await.unwrap_or(false) {
+        let SeenApplication { id, application, .. } = seen;
+        if application.status.as_ref().is_some_and(UnclaimedRelease::is_claimed)
+            || self.is_namespace_terminating(id).await.unwrap_or(false)
+        {
             return Ok(None);
         }
         let history = self.release_history(id).await?;
@@ -206,7 +157,7 @@ impl Cluster {
 
     /// Whether a deletion that may have been requested with `--cascade=orphan` would destroy data that nobody gave up.
     async fn needs_explicit_policy(&self, seen: &SeenApplication) -> Result<bool, Error> {
-        let is_decided = seen.application.spec.deletion_policy.is_some() || seen.desired.deletion_step.is_some();
+        let is_decided = seen.application.spec.deletion_policy.is_some() || seen.deletion_step().is_some();
         if is_decided || self.is_namespace_terminating(&seen.id).await.unwrap_or(false) {
             return Ok(false);
         }

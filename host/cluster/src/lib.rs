@@ -14,7 +14,6 @@ mod application;
 mod approval;
 mod capabilities;
 mod catalogue;
-pub mod crd;
 mod crd_owner;
 mod diagnosis;
 mod discovery;
@@ -38,6 +37,7 @@ mod release;
 mod request;
 mod retry;
 mod review;
+mod seen;
 mod served;
 mod standalone;
 mod trust;
@@ -49,9 +49,11 @@ mod write_recovery;
 #[cfg(test)]
 mod tests;
 
-pub use application::{ApplicationEvent, MalformedApplication, SeenApplication};
+pub use application::{ApplicationEvent, MalformedApplication};
 #[doc(hidden)]
 pub use approval::{approval_object, attachment_approval_object};
+#[doc(inline)]
+pub use barbless_api::crd;
 #[doc(inline)]
 pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 pub use capabilities::Capabilities;
@@ -82,6 +84,7 @@ pub use release::{
     Remaining, Removed, SeeFn,
 };
 pub use review::{Access, User};
+pub use seen::SeenApplication;
 pub use trust::{StoredKeys, TrustStore};
 pub use watch::{Observation, WatchEvent, WatchSpec};
 

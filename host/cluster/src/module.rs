@@ -1,15 +1,15 @@
 //! Modules and ModuleConfigs. The status of a Module is written like that of an Application.
 
-use barbless_domain::event::{Desired, Failure};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::{Failure, Recorded};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::Propagation;
-use barbless_domain::request::Requests;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::application::{MANAGER, recorded};
+use crate::application::MANAGER;
 use crate::catalogue::conditions;
-use crate::crd::{self, ApplicationStatus, ModuleSpec};
+use crate::crd::{self, ApplicationSpec, ApplicationStatus, ModuleSpec};
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error};
 
@@ -28,32 +28,65 @@ pub struct SeenModule {
     /// The namespace of its release.
     pub namespace: String,
     /// Its requests and what its status says. Settings and maintenance are in the ModuleConfig.
-    pub desired: Desired,
+    #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
+    #[allow(deprecated, reason = "the field is deprecated with its type")]
+    pub desired: barbless_domain::event::Desired,
     /// The effective settings that were applied last.
     pub applied: Option<Value>,
 }
 
+#[allow(deprecated, reason = "the struct cannot gain a field, so `desired` holds its generation and status")]
 impl SeenModule {
     /// Reads a Module; what cannot be read counts as absent.
     #[must_use]
     pub fn of(object: &Value) -> Self {
         let text = |field| metadata(object, field).unwrap_or_default().to_owned();
-        let spec = ModuleSpec::deserialize(&object["spec"]).unwrap_or_default();
-        let status = ApplicationStatus::deserialize(&object["status"]).unwrap_or_default();
-        let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
-        let desired = Requests::of(&annotations).onto(Desired {
-            generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
-            version: spec.version,
-            recorded: recorded(&status),
-            ..Desired::default()
-        });
         Self {
             name: text("name"),
             uid: text("uid"),
-            namespace: spec.namespace,
-            desired,
-            applied: status.last_applied_configuration,
+            namespace: ModuleSpec::deserialize(&object["spec"]).unwrap_or_default().namespace,
+            desired: (&Self::input_of(object)).into(),
+            applied: ApplicationStatus::deserialize(&object["status"]).unwrap_or_default().last_applied_configuration,
         }
+    }
+
+    /// Internal. The input that a Module gives. Its settings are unknown: they are in the ModuleConfig.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn input_of(object: &Value) -> ApplicationInput {
+        let spec = ApplicationSpec {
+            package_version: ModuleSpec::deserialize(&object["spec"]).unwrap_or_default().version,
+            settings: Some(Value::Null),
+            ..ApplicationSpec::default()
+        };
+        let status = ApplicationStatus::deserialize(&object["status"]).unwrap_or_default();
+        let annotations = serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default();
+        let generation = object["metadata"]["generation"].as_i64().unwrap_or_default();
+        let mut input = ApplicationInput::of_object(spec, &annotations, Some(&status), generation);
+        // The scheduler removes a module, and does so from the start each time.
+        input.observed.deletion_step = None;
+        input
+    }
+
+    /// Internal. `metadata.generation`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn generation(&self) -> i64 {
+        self.desired.generation
+    }
+
+    /// Internal. `spec.version`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn version(&self) -> &str {
+        &self.desired.version
+    }
+
+    /// Internal. What its status says.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recorded(&self) -> &Recorded {
+        &self.desired.recorded
     }
 }
 
@@ -98,7 +131,7 @@ impl Cluster {
         why: &Failure,
         pending: Option<crd::PendingDeletion>,
     ) -> Result<(), Error> {
-        let status = barbless_domain::status::refused(module.desired.generation, why);
+        let status = barbless_domain::status::refused(module.generation(), why);
         self.refuse(&reference(MODULE, &module.name), &status, pending, jiff::Timestamp::now()).await.map(drop)
     }
 

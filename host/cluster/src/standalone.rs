@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use barbless_domain::identity::ApplicationId;
 use serde_json::Value;
 
-use crate::application::{parse, reference};
+use crate::application::reference;
+use crate::seen::parse;
 use crate::{Cluster, Error, MalformedApplication, SeenApplication};
 
 /// The annotations of an Application that exists only in this process.

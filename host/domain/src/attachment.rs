@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_api::crd::ApplicationSpec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -29,9 +30,9 @@ mod tests;
 /// The fields of an Application's spec that hold attachments, in the order in which they apply.
 pub const FIELDS: [&str; 3] = ["patches", "hooks", "extensions"];
 /// Entries of `spec.patches`.
-pub const PATCHES_MAX: usize = 100;
+pub const PATCHES_MAX: usize = barbless_api::limits::PATCHES_MAX;
 /// Entries of `spec.hooks`, and of `spec.extensions`.
-pub const HOOKS_MAX: usize = 16;
+pub const HOOKS_MAX: usize = barbless_api::limits::HOOKS_MAX;
 /// Bytes of all attachments of an application, with the scripts of `scriptFrom`. Each release record holds them.
 pub const BYTES_MAX: usize = 256 * 1024;
 
@@ -130,8 +131,17 @@ pub struct Resolved {
     pub digest: String,
 }
 
+impl From<&ApplicationSpec> for AttachmentSpec {
+    fn from(spec: &ApplicationSpec) -> Self {
+        let lists = FIELDS.into_iter().zip([&spec.patches, &spec.hooks, &spec.extensions]);
+        let fields =
+            lists.filter(|(_, list)| !list.is_empty()).map(|(key, list)| (key.to_owned(), list.clone().into()));
+        Self { fields: fields.collect(), scripts_digest: String::new() }
+    }
+}
+
 impl AttachmentSpec {
-    /// Takes the attachments of an Application's spec.
+    /// Takes the attachments of a file of `--attach`, or of a spec that may be malformed.
     #[must_use]
     pub fn of(spec: &Value) -> Self {
         let is_set = |value: &&Value| !value.is_null() && value.as_array().is_none_or(|it| !it.is_empty());
@@ -157,9 +167,11 @@ impl AttachmentSpec {
     }
 
     /// Makes these the attachments of an Application's spec.
-    pub fn write(&self, spec: &mut Map<String, Value>) {
-        spec.retain(|key, _| !FIELDS.contains(&key.as_str()));
-        spec.extend(self.fields.clone());
+    pub fn write(&self, spec: &mut ApplicationSpec) {
+        let list = |field: &str| self.fields.get(field).and_then(Value::as_array).cloned().unwrap_or_default();
+        spec.patches = list("patches");
+        spec.hooks = list("hooks");
+        spec.extensions = list("extensions");
     }
 
     /// The ConfigMaps of `scriptFrom`, as far as they can be read.

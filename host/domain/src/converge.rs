@@ -13,8 +13,12 @@ use std::sync::Arc;
 use semver::Version;
 use serde_json::Value;
 
+use crate::application::ApplicationInput;
 use crate::effect::{Cause, Signal};
-use crate::event::{Desired, Event, Failure, Loaded};
+use crate::event::{Event, Failure, Loaded};
+#[allow(deprecated, reason = "its released path")]
+#[doc(inline)]
+pub use crate::legacy::scheduler::DesiredState;
 use crate::limits;
 use crate::queue::{Backoff, OnFailure, Position, Queue, Ticket, Time};
 use crate::requirement::Platform;
@@ -40,7 +44,12 @@ pub use task::{Phase, QueueId, Reason, Task};
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// What is wanted of these modules changed. It is the first input, with all of them and the global hooks.
+    #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
+    #[allow(deprecated, reason = "the variant is deprecated with its type")]
     Configured(Vec<(ModuleId, DesiredState)>),
+    /// Internal. The input of these modules changed. It is the first input, with all of them and the global hooks.
+    #[doc(hidden)]
+    Specified(Vec<(ModuleId, ModuleInput)>),
     /// A module tells something.
     Signal(ModuleId, Signal),
     /// The global values as they are now. They come before each signal of the global hooks.
@@ -55,13 +64,14 @@ pub enum Input {
     Tick,
 }
 
-/// What is wanted of a module.
+/// Internal. The ModuleConfig and the Module of one module.
+#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct DesiredState {
+pub struct ModuleInput {
     /// `spec.enabled` of its ModuleConfig.
     pub enabled: Option<bool>,
-    /// Its settings, and the requests on its Module.
-    pub desired: Desired,
+    /// The input of its reconciler.
+    pub input: ApplicationInput,
 }
 
 /// One thing to do.
@@ -136,7 +146,7 @@ pub struct Scheduler {
     last_parallel: usize,
     next_ticket: u64,
     /// What ApplyKubeConfigValues has to pass on.
-    wishes: Vec<(ModuleId, DesiredState)>,
+    wishes: Vec<(ModuleId, ModuleInput)>,
     global_hooks: Option<Loaded>,
     base: Platform,
     values: Arc<Value>,
@@ -257,7 +267,12 @@ impl Scheduler {
     pub fn step(&mut self, input: Input, now: Time) -> Vec<Output> {
         self.now = now;
         match input {
+            #[allow(deprecated, reason = "released programs send it")]
             Input::Configured(wishes) => {
+                let inputs = wishes.into_iter().map(|(id, wish)| (id, wish.into()));
+                return self.step(Input::Specified(inputs.collect()), now);
+            }
+            Input::Specified(wishes) => {
                 self.wishes = wishes;
                 self.retry_postponed_removals();
                 self.add(QueueId::MAIN, Position::Head, vec![Task::ApplyKubeConfigValues]);
@@ -326,17 +341,17 @@ impl Scheduler {
 
     fn apply_wishes(&mut self) {
         let mut switched = false;
-        for (id, DesiredState { enabled, desired }) in std::mem::take(&mut self.wishes) {
+        for (id, ModuleInput { enabled, input }) in std::mem::take(&mut self.wishes) {
             let was_off = self.modules.get(id.0).is_some_and(|it| it.switch == Some(false));
             let is_off = enabled == Some(false) && id != ModuleId::GLOBAL;
             if let Some(module) = self.modules.get_mut(id.0) {
                 switched |= std::mem::replace(&mut module.switch, enabled) != enabled;
-                if std::mem::replace(&mut module.settings, desired.settings.clone()) != desired.settings {
+                if std::mem::replace(&mut module.settings, input.settings().clone()) != *input.settings() {
                     switched |= self.settings_changed(id);
                 }
             }
             // The module knows what that means for it, and asks for a turn.
-            self.tell(id, Event::Observed(desired));
+            self.tell(id, Event::Input(Box::new(input)));
             // That needs no decision, and the webhooks of the module may keep one from being made.
             if is_off || was_off {
                 self.tell(id, Event::SwitchedOff(is_off));
@@ -432,4 +447,5 @@ impl Scheduler {
 }
 
 /// The former name of [`DesiredState`].
+#[allow(deprecated, reason = "its released path")]
 pub use self::DesiredState as Wish;

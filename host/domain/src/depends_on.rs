@@ -13,7 +13,7 @@ use crate::reason::Code;
 mod tests;
 
 /// Entries in one `spec.dependsOn`.
-pub const DEPENDENCIES_MAX: usize = 32;
+pub const DEPENDENCIES_MAX: usize = barbless_api::limits::DEPENDENCIES_MAX;
 
 /// The name of an Application, which need not exist.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,9 +2,9 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use barbless_api::crd::{DriftDetection, DriftMode};
 use serde_json::Value;
 
-use crate::catalogue::text;
 use crate::grant::matches_glob;
 use crate::identity::ObjectRef;
 use crate::json::{Difference, KeyOrder, TreeDiff};
@@ -18,7 +18,7 @@ mod tests;
 /// Reason of the condition `Drifted`.
 pub const OBJECTS_EDITED: &str = Code::ObjectsEdited.as_str();
 /// Ignore rules of one application.
-pub const IGNORE_RULES_MAX: usize = 200;
+pub const IGNORE_RULES_MAX: usize = barbless_api::limits::IGNORE_RULES_MAX;
 /// Fields that are named for one object.
 const FIELDS_SHOWN: usize = 5;
 /// Paths that the API server and controllers write.
@@ -35,13 +35,16 @@ pub struct DriftPolicy {
 }
 
 impl DriftPolicy {
-    /// Reads `spec.driftDetection`. `None` if it is off.
+    /// The policy of `spec.driftDetection`. `None` if it is off.
     #[must_use]
-    pub fn of(spec: &Value) -> Option<Self> {
-        let corrects = spec["mode"] == "Correct";
-        let rule = |it: &Value| (text(it, "/object").to_owned(), it["field"].as_str().unwrap_or(".").to_owned());
-        let ignored = spec["ignore"].as_array().into_iter().flatten().map(rule).collect();
-        (corrects || spec["mode"] == "Report").then_some(Self { corrects, ignored })
+    pub fn new(spec: &DriftDetection) -> Option<Self> {
+        let corrects = match spec.mode {
+            DriftMode::Disabled => return None,
+            DriftMode::Report => false,
+            DriftMode::Correct => true,
+        };
+        let ignored = spec.ignore.iter().map(|it| (it.object.clone(), it.field.as_deref().unwrap_or(".").to_owned()));
+        Some(Self { corrects, ignored: ignored.collect() })
     }
 
     /// The conflict rules that leave the ignored fields to others.

@@ -88,7 +88,7 @@ pub enum Effect {
         maintenance: bool,
         /// Objects that somebody else owns are taken over.
         take_over: bool,
-        /// What is to be done about fields that other managers have, as [`crate::event::Desired::field_conflicts`].
+        /// What is to be done about fields that other managers have, as in [`crate::request::FIELD_CONFLICTS`].
         field_conflicts: String,
     },
     /// Find out which revision "the one before the last" is, and write that number into the request, so that a process

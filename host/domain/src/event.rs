@@ -1,64 +1,23 @@
 //! Everything that can happen to an application.
 
+#[doc(inline)]
+pub use barbless_api::failure::Failure;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
+use crate::application::ApplicationInput;
+use crate::application::status::Publication;
 use crate::approval::PendingDecision;
 use crate::attachment::owner;
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage};
-use crate::input::ApplicationInput;
+#[allow(deprecated, reason = "its released path")]
+#[doc(inline)]
+pub use crate::legacy::desired::Desired;
 use crate::pipeline::{DeletionStep, Turn};
 use crate::queue::Ticket;
 use crate::release::tracking::Tracking;
-use crate::resources::ResourceRequest;
 use crate::status::StatusCondition;
-
-/// What the `Application` object says.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Desired {
-    /// `metadata.generation`, echoed in the status.
-    pub generation: i64,
-    /// Version of the package.
-    pub version: String,
-    /// `spec.settings`; an empty object if absent, null if they were refused and no earlier ones stand in.
-    pub settings: Value,
-    /// `spec.maintenance: NoResourceReconciliation`.
-    pub maintenance: bool,
-    /// The object is being deleted.
-    pub deleting: bool,
-    /// Delete hooks are skipped, as the annotation of the operator demands.
-    pub skip_delete_hooks: bool,
-    /// Hooks that do not run, as an operator wants it; in order.
-    pub skip_hooks: Vec<String>,
-    /// A value that changes when somebody asks for a retry at once.
-    pub retry: String,
-    /// Step at which an earlier process left the deletion.
-    pub deletion_step: Option<DeletionStep>,
-    /// Revision of the release that an operator wants back; 0 is the one before the last.
-    pub rollback_to: Option<u32>,
-    /// Objects that another release or nobody owns may be taken over.
-    pub take_over: bool,
-    /// What is to be done about fields that other managers have, as the operator wrote it; empty if they wrote nothing.
-    pub field_conflicts: String,
-    /// Requests of the operator that cannot be read. They count as not made, and are shown.
-    pub refused: Vec<RefusedRequest>,
-    /// `spec.resourceRequests`.
-    pub resource_requests: Vec<ResourceRequest>,
-    /// What its status says. It counts when a process sees the object for the first time.
-    pub recorded: Recorded,
-}
-
-impl Desired {
-    /// Why there are no settings to work with.
-    #[must_use]
-    pub fn without_settings(&self) -> Option<&Failure> {
-        let refused = self.refused.iter().find(|it| it.place == crate::values::SETTINGS);
-        refused.filter(|_| self.settings.is_null()).map(|it| &it.failure)
-    }
-}
 
 /// What an earlier process left in the status of an `Application`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,10 +63,15 @@ pub struct RefusedRequest {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
     /// The `Application` appeared or changed.
+    #[deprecated(since = "0.1.3", note = "use `SeenApplication::event`, which has the whole spec")]
+    #[allow(deprecated, reason = "the variant is deprecated with its type")]
     Observed(Desired),
-    /// Internal. The same, with the whole spec and all requests.
+    /// Internal. The `Application` appeared or changed.
     #[doc(hidden)]
     Input(Box<ApplicationInput>),
+    /// Internal. The objects in the cluster are those of these settings. It comes before the answer to a render or an apply.
+    #[doc(hidden)]
+    Published(Box<Publication>),
     /// Internal. The conditions that describe the package: its signature, and the parts that are ignored.
     #[doc(hidden)]
     PackageConditions(Vec<StatusCondition>),
@@ -307,36 +271,5 @@ impl Released {
     #[must_use]
     pub fn holds_against(&self, digest: &str) -> bool {
         self.deployed && self.set_aside.as_deref() == Some(digest)
-    }
-}
-
-/// Why something failed, for users.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Failure {
-    /// Stable reason in PascalCase.
-    pub reason: String,
-    /// What went wrong, with names.
-    pub message: String,
-    /// What a user can do.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hint: Option<String>,
-    /// Milliseconds until the next attempt, if the one who failed knows better than the back-off.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry_after_ms: Option<u64>,
-}
-
-impl Failure {
-    /// A failure with a reason and a message.
-    #[must_use]
-    pub fn new(reason: &str, message: impl Into<String>) -> Self {
-        Self { reason: reason.to_owned(), message: message.into(), hint: None, retry_after_ms: None }
-    }
-
-    /// With a hint.
-    #[must_use]
-    pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.hint = Some(hint.into());
-        self
     }
 }

@@ -1,4 +1,8 @@
 //! Builders of what tests are about: declarations of hooks and wishes of users, plain unless said otherwise.
+#![allow(
+    deprecated,
+    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
+)]
 
 use serde_json::json;
 

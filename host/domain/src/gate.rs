@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use crate::application::Intent;
 use crate::approval::{DeletionRequest, PendingDecision};
 use crate::catalogue::signature::is_unverified;
 use crate::event::{Answer, Failure};
@@ -16,7 +17,6 @@ use crate::grant::needs::{self, MissingPermission};
 use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::ObjectRef;
-use crate::input::Intent;
 use crate::reason::Code;
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
@@ -199,7 +199,7 @@ pub fn admit_purge(
         return Ok(None);
     }
     // Defaults stand in for settings that cannot be used, and may list kinds that those settings spare.
-    let wanted = &intent.desired.settings;
+    let wanted = intent.input.settings();
     if !are_settings_valid && (wanted.is_null() || wanted.get("orphanResources").is_some()) {
         return Err(skipped(Code::SettingsInvalid.as_str(), &"the settings are invalid or missing"));
     }

@@ -138,7 +138,7 @@ pub fn outcome(app: &App) -> Option<Result<(), Failure>> {
     if app.is_finished() {
         return Some(Ok(()));
     }
-    let is_deleting = app.desired()?.deleting;
+    let is_deleting = app.input()?.observed.is_deleting;
     let Some(head) = app.lifecycle().head() else {
         return match app.unmet() {
             _ if is_deleting => None,

@@ -8,6 +8,8 @@
 #![warn(missing_docs)]
 
 pub mod admission;
+#[doc(hidden)]
+pub mod application;
 pub mod approval;
 #[doc(hidden)]
 pub mod attachment;
@@ -34,14 +36,12 @@ pub mod gate;
 pub mod grant;
 pub mod health;
 pub mod hook;
-pub mod identity;
-#[doc(hidden)]
-pub mod input;
 #[doc(hidden)]
 pub mod install;
 #[doc(hidden)]
 pub mod json;
 pub mod leftovers;
+mod legacy;
 pub mod limits;
 pub mod metrics;
 pub mod module;
@@ -52,7 +52,6 @@ pub mod pipeline;
 pub mod queue;
 #[doc(hidden)]
 pub mod rbac;
-pub mod reason;
 pub mod release;
 pub mod request;
 pub mod requirement;
@@ -70,3 +69,6 @@ pub mod status;
 pub mod update;
 pub mod values;
 pub mod webhook;
+
+#[doc(inline)]
+pub use barbless_api::{identity, reason};

@@ -14,12 +14,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::application::changes::{Changes, Reaction};
+use crate::application::status::Publication;
+use crate::application::{ApplicationInput, Intent, ReconcileMode, Retention};
 use crate::approval::PendingSubject;
 use crate::effect::{Cause, Effect};
-use crate::event::{Answer, Desired, Event, Loaded};
+use crate::event::{Answer, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
-use crate::input::{ApplicationInput, ApplicationOptions, Intent, Retention};
+use crate::legacy::desired::DesiredCache;
 use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
@@ -87,8 +90,11 @@ impl Default for Intervals {
 pub struct App {
     id: ApplicationId,
     intervals: Intervals,
-    desired: Tracked<Option<Arc<Desired>>>,
-    options: Arc<ApplicationOptions>,
+    mode: ReconcileMode,
+    input: Tracked<Option<Arc<ApplicationInput>>>,
+    pub(crate) desired_cache: DesiredCache,
+    /// What the applied release shows in the status. Absent until this process has rendered or applied it.
+    publication: Tracked<Option<Box<Publication>>>,
     /// Set if the object is deleted and its release stays.
     retention: Option<Retention>,
     /// What the last effect that needed approval asked for.
@@ -156,8 +162,16 @@ pub struct App {
 pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     let mut out = Vec::new();
     match event {
+        #[allow(deprecated, reason = "released programs send it")]
         Event::Observed(desired) => app.observed(desired.into(), now, &mut out),
         Event::Input(input) => app.observed(*input, now, &mut out),
+        // The answer that follows shows it, together with the conditions that it belongs to.
+        Event::Published(publication) => {
+            if app.publication() != Some(&*publication) {
+                *app.publication = Some(publication);
+            }
+            return (app, out);
+        }
         Event::PackageConditions(conditions) => *app.package_conditions = conditions,
         Event::SwitchedOff(is_off) => {
             app.is_switched_off = is_off;
@@ -170,6 +184,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
+        Event::ScheduleDue { .. } | Event::ObjectsChanged { .. } if app.mode == ReconcileMode::Once => {}
         Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
         Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
@@ -215,8 +230,10 @@ impl App {
         Self {
             id,
             intervals,
-            desired: Tracked::default(),
-            options: Arc::default(),
+            mode: ReconcileMode::Continuous,
+            input: Tracked::default(),
+            desired_cache: DesiredCache::default(),
+            publication: Tracked::default(),
             retention: None,
             pending: None,
             used_approval: None,
@@ -257,6 +274,13 @@ impl App {
             requirements_unknown: None,
             turns: Tracked::default(),
         }
+    }
+
+    /// Internal. Sets for how long the application is reconciled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_mode(self, mode: ReconcileMode) -> Self {
+        Self { mode, ..self }
     }
 
     /// Which application this is.
@@ -321,11 +345,12 @@ impl App {
     #[must_use]
     pub fn intent(&self) -> Intent {
         Intent {
-            desired: Option::clone(&self.desired).unwrap_or_default(),
-            options: Arc::clone(&self.options),
+            input: Option::clone(&self.input).unwrap_or_default(),
+            mode: self.mode,
             is_removal_explicit: self.is_removal_explicit(),
             is_deletion_begun: self.removing
-                && (self.facts.deletion.is_some() || self.desired().is_some_and(|it| it.deletion_step.is_some())),
+                && (self.facts.deletion.is_some()
+                    || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
             retention: self.retention,
         }
     }
@@ -351,10 +376,15 @@ impl App {
         &self.facts
     }
 
-    /// What the `Application` said last.
+    /// Internal. The newest input.
+    #[doc(hidden)]
     #[must_use]
-    pub fn desired(&self) -> Option<&Desired> {
-        self.desired.as_deref()
+    pub fn input(&self) -> Option<&ApplicationInput> {
+        self.input.as_deref()
+    }
+
+    pub(crate) fn publication(&self) -> Option<&Publication> {
+        self.publication.as_deref()
     }
 
     pub(crate) fn unmet(&self) -> &[String] {
@@ -378,10 +408,12 @@ impl App {
             return;
         }
         self.quiet_until = None;
+        let is_published = self.publication.take_touched();
         let touched = [
+            is_published,
             self.facts.take_touched(),
             self.lifecycle.take_touched(),
-            self.desired.take_touched(),
+            self.input.take_touched(),
             self.loaded.take_touched(),
             self.unmet.take_touched(),
             self.paused.take_touched(),
@@ -399,7 +431,7 @@ impl App {
             None => status == Self::new(self.id.clone()).status(),
         };
         // Once the finalizer is gone there is no object to write to.
-        if !known && !self.finished {
+        if (!known || is_published) && !self.finished {
             out.push(Effect::WriteStatus(Box::new(status.clone())));
         }
         self.shown = Some(Box::new(status));
@@ -408,7 +440,7 @@ impl App {
     /// Whether this process is only on its way to where an earlier one was. Showing each step of that would turn every
     /// application of a cluster from ready to pending and back at each restart.
     fn is_catching_up(&self) -> bool {
-        let same_wish = self.desired.as_ref().is_some_and(|it| it.recorded.generation == it.generation);
+        let same_wish = self.input().is_some_and(|it| it.observed.recorded.generation == it.observed.generation);
         let on_its_way = match self.lifecycle.head() {
             Some(head) => head.failure.is_none(),
             None => self.facts.awaits_health() || self.facts.probes.values().any(|it| *it == Probe::Pending),
@@ -437,84 +469,68 @@ impl App {
     }
 
     fn observed(&mut self, input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
-        let new = Arc::new(input.desired);
-        let old = self.desired.replace(Arc::clone(&new));
-        let is_release_changed = self.options.release != input.options.release;
-        let has_other_attachments = self.options.attachments != input.options.attachments;
-        self.options = Arc::new(input.options);
-        if self.options.drift.is_none() {
+        let new = Arc::new(input);
+        let old = self.input.replace(Arc::clone(&new));
+        self.desired_cache = DesiredCache::default();
+        if !new.detects_drift() {
             self.facts.edited.clear();
         }
         self.facts.observed(old.as_deref(), &new);
         if old.is_none() {
-            self.facts.taken_over(&new.recorded);
-            self.suspension = new.recorded.suspension_step;
+            let recorded = &new.observed.recorded;
+            self.facts.taken_over(recorded);
+            self.suspension = recorded.suspension_step;
             // A disabled module has a status that stands, and no version.
-            let shown = new.recorded.version.is_some() || (self.id.is_module() && new.recorded.generation > 0);
+            let shown = recorded.version.is_some() || (self.id.is_module() && recorded.generation > 0);
             self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
-        self.follow_dependencies(old.as_deref(), now, out);
+        self.follow_dependencies(old.as_deref(), &new, now, out);
         self.turns.asked = false;
-        self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings != new.settings);
-        let skips_changed = old.as_ref().is_some_and(|old| old.skip_hooks != new.skip_hooks);
+        self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings() != new.settings());
+        let skips_changed = old.as_ref().is_some_and(|old| old.requests.skip_hooks != new.requests.skip_hooks);
         if skips_changed {
             self.skips_changed(now);
         }
+        let changes = old.as_ref().map(|old| Changes::between(old, &new, self.id.is_module()));
         // What is being removed follows no new wishes: neither settings nor a version make a difference to it. Its
         // operator can ask for another attempt, and for one without the delete hooks.
         if self.removing {
-            let retried =
-                old.is_some_and(|old| old.retry != new.retry || old.skip_delete_hooks != new.skip_delete_hooks);
-            if retried || skips_changed {
+            let is_retried = changes.is_some_and(|it| it.may_unblock)
+                || old.is_some_and(|old| old.requests.skip_delete_hooks != new.requests.skip_delete_hooks);
+            if is_retried || skips_changed {
                 self.lifecycle.hurry();
             }
             return;
         }
-        if new.deleting {
+        if new.observed.is_deleting {
             self.begin_removal(now, out);
             return;
         }
-        let wanted = self.rollback_wanted(old.as_ref().and_then(|old| old.rollback_to), new.rollback_to);
+        let wanted = self.rollback_wanted(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
         // A module that is not loaded finds the request at its first run.
         if let Some(revision) = wanted.filter(|_| !self.id.is_module() || self.loaded.is_some()) {
             self.begin_rollback(revision, now, out);
         }
         // What else is new follows the rollback.
-        let Some(old) = old else {
+        let Some((old, changes)) = old.zip(changes) else {
             self.begin_update(Cause::Scheduled, now, out);
             return;
         };
-        if old.retry != new.retry || old.generation != new.generation {
+        if changes.may_unblock || old.observed.generation != new.observed.generation {
             self.recheck_at = Some(now);
             self.corrections.reset();
             self.facts.waiting = None;
         }
-        if old.version != new.version || has_other_attachments {
-            self.begin_update(Cause::UpdateStarted, now, out);
-        } else if old.settings != new.settings {
-            self.reschedule(Cause::SettingsChanged, now, out);
-        } else if old.maintenance != new.maintenance {
-            self.reschedule(Cause::MaintenanceChanged, now, out);
-        } else if old.resource_requests != new.resource_requests {
-            self.reschedule(Cause::ResourceRequestsChanged, now, out);
-        } else if is_release_changed {
-            // The running apply may be waiting for something that the new spec does not wait for.
-            self.reschedule(Cause::RetryRequested, now, out);
-        } else if new.take_over && !old.take_over && !self.id.is_module() {
-            // The values of the Helm release now apply, so hooks have to run again.
-            self.reschedule(Cause::RetryRequested, now, out);
-        } else if skips_changed
-            || old.retry != new.retry
-            || (self.id.is_module() && old.skip_delete_hooks != new.skip_delete_hooks)
-            || old.take_over != new.take_over
-            || old.field_conflicts != new.field_conflicts
-        {
-            self.retry(now, out);
+        match changes.reaction {
+            Some(Reaction::Update) => self.begin_update(Cause::UpdateStarted, now, out),
+            Some(Reaction::Reschedule(cause)) => self.reschedule(cause, now, out),
+            Some(Reaction::Retry) => self.retry(now, out),
+            None => {}
         }
-        if new.rollback_to.is_none() && self.rollback_under_way() {
+        if new.rollback_to().is_none() && self.rollback_under_way() {
             self.withdraw_rollback(now, out);
         }
-        self.follow_maintenance(old.maintenance, now, out);
+        self.follow_maintenance(old.is_in_maintenance(), now, out);
     }
 
     /// The revision of a request for a rollback that is new. A request is known by its number: the one that was begun
@@ -601,7 +617,11 @@ impl App {
     }
 
     fn maintenance(&self) -> bool {
-        self.desired.as_ref().is_some_and(|desired| desired.maintenance)
+        self.input().is_some_and(ApplicationInput::is_in_maintenance)
+    }
+
+    fn detects_drift(&self) -> bool {
+        self.input().is_some_and(ApplicationInput::detects_drift)
     }
 
     fn rollback_under_way(&self) -> bool {
@@ -636,7 +656,7 @@ impl App {
     /// The hook that the head of the lifecycle queue runs next.
     fn next_lifecycle_hook(&self) -> Option<String> {
         let (stage, index) = self.lifecycle.head()?.task.stage()?;
-        let skips = self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks);
+        let skips = self.input().is_some_and(|input| input.requests.skip_delete_hooks);
         if skips && matches!(self.lifecycle.head()?.task, Task::Remove { .. }) {
             return None;
         }

@@ -317,7 +317,7 @@ fn drifted(app: &App) -> Option<StatusCondition> {
 /// Hooks that do not run because an operator wants it so.
 fn skipped(app: &App) -> Option<StatusCondition> {
     let known = app.loaded()?.hooks.iter().map(|hook| hook.name.as_str());
-    let skipped = &app.desired()?.skip_hooks;
+    let skipped = &app.input()?.requests.skip_hooks;
     let names: Vec<&str> = known.filter(|name| skipped.iter().any(|it| it == name)).collect();
     (!names.is_empty()).then(|| StatusCondition {
         kind: "HooksSkipped".to_owned(),
@@ -333,7 +333,7 @@ fn skipped(app: &App) -> Option<StatusCondition> {
 /// Names of hooks that an operator skips and that the package does not have.
 fn unknown_hooks(app: &App) -> Option<Failure> {
     let hooks = &app.loaded()?.hooks;
-    let skipped = &app.desired()?.skip_hooks;
+    let skipped = &app.input()?.requests.skip_hooks;
     let unknown: Vec<&str> =
         skipped.iter().filter(|name| !hooks.iter().any(|hook| hook.name == **name)).map(String::as_str).collect();
     (!unknown.is_empty()).then(|| {
@@ -347,9 +347,9 @@ fn unknown_hooks(app: &App) -> Option<Failure> {
 /// Requests of an operator that come to nothing, if there are any: what an annotation asks for is never ignored in
 /// silence.
 fn requests(app: &App) -> Option<StatusCondition> {
-    let desired = app.desired()?;
+    let input = app.input()?;
     let rollback = app.facts().refused_rollback.as_ref().map(|failure| (ROLLBACK_TO, failure));
-    let unreadable = desired.refused.iter().map(|refused| (refused.place.as_str(), &refused.failure));
+    let unreadable = input.refused.iter().map(|refused| (refused.place.as_str(), &refused.failure));
     let unknown = unknown_hooks(app);
     let unknown = unknown.as_ref().map(|failure| (SKIP_HOOKS, failure));
     let refused: Vec<(&str, &Failure)> = unreadable.chain(rollback).chain(unknown).collect();

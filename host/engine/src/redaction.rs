@@ -238,11 +238,28 @@ impl Redactor {
                 health.resources.iter_mut().for_each(|resource| self.redact(&mut resource.message));
             }
             Event::Input(input) => {
-                let desired = &mut input.desired;
-                self.add_settings(&desired.settings, None);
-                desired.refused.iter_mut().for_each(|refused| self.redact_failure(&mut refused.failure));
+                self.add_settings(input.settings(), None);
+                input.refused.iter_mut().for_each(|refused| self.redact_failure(&mut refused.failure));
             }
             _ => {}
+        }
+    }
+
+    /// Redacts what the applied release shows in a status. It happens at each write, with the secrets known by then.
+    pub(crate) fn redact_status(&self, status: &mut barbless_cluster::ApplicationStatus) {
+        let Some(settings) = status.last_applied_configuration.take() else { return };
+        let secrets = self.secrets();
+        status.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
+        let outputs = status.outputs.iter().map(|(name, text)| (secrets.mask_text(name), secrets.mask_text(text)));
+        status.outputs = outputs.collect();
+        // Only by secret settings: many charts also put their public URL into a Secret.
+        let of_settings = Self::default();
+        of_settings.add_paths(self.paths());
+        of_settings.add_settings(&settings, None);
+        let secrets = of_settings.secrets();
+        for url in &mut status.urls {
+            url.url = secrets.mask_text(&url.url);
+            url.description = secrets.mask_text(&url.description);
         }
     }
 

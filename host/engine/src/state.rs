@@ -93,7 +93,8 @@ fn locked(app: &Mutex<App>) -> MutexGuard<'_, App> {
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::event::{Desired, Event};
+    use barbless_domain::application::ApplicationInput;
+    use barbless_domain::event::Event;
     use barbless_domain::identity::ApplicationId;
     use barbless_domain::pipeline;
     use barbless_domain::queue::Time;
@@ -101,8 +102,9 @@ mod tests {
     use super::*;
 
     fn observe(changes: &Changes, generation: i64) {
-        let desired = Desired { generation, version: "1.0.0".to_owned(), ..Desired::default() };
-        changes.step(|app| pipeline::step(app, Event::Observed(desired), Time(1)));
+        let mut input = ApplicationInput::of_version("1.0.0", serde_json::Value::Null);
+        input.observed.generation = generation;
+        changes.step(|app| pipeline::step(app, Event::Input(Box::new(input)), Time(1)));
     }
 
     fn generation(app: &App) -> i64 {

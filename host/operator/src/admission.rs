@@ -196,7 +196,7 @@ impl Webhook {
             fleet.synced().await;
             // Not from the watch: it may still have one that has just gone.
             let removing = review.old.is_none()
-                && cluster.application(&id).await.is_ok_and(|it| it.is_some_and(|it| it.desired.deleting));
+                && cluster.application(&id).await.is_ok_and(|it| it.is_some_and(|it| it.is_deleting()));
             let found = async { self.package(&version.clone()?, downloads_end).await }.boxed().await;
             let (neighbours, warnings) = match &found {
                 Ok((package, _)) => self.neighbours(&id, package, downloads_end + patience / 4).boxed().await,
@@ -282,7 +282,7 @@ impl Webhook {
         let others = if needed.is_empty() { Vec::new() } else { self.shared.fleet.seen(Some(id.namespace())) };
         let mut versions: BTreeSet<VersionId> = others
             .iter()
-            .filter(|it| it.id != *id && !it.desired.deleting)
+            .filter(|it| it.id != *id && !it.is_deleting())
             .map(|it| &it.application.spec)
             .filter_map(|it| {
                 VersionId::new(it.package_repository_name.as_deref(), &it.package_name, &it.package_version).ok()

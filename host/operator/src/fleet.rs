@@ -36,8 +36,8 @@ impl ObservedApplication {
     fn is_withdrawn(&self) -> bool {
         let Self::Valid(seen) = self else { return false };
         let mut conditions = seen.application.status.iter().flat_map(|it| &it.conditions);
-        seen.desired.recorded.has_begun()
-            && (seen.desired.deleting
+        seen.recorded().has_begun()
+            && (seen.is_deleting()
                 || conditions.any(|it| it.kind == "Installed" && it.reason == Code::RequirementsUnmet))
     }
 
@@ -50,9 +50,9 @@ impl ObservedApplication {
     }
 
     /// The version with which it meets the requirements of others.
-    fn provides(&self) -> Option<&str> {
+    fn provides(&self) -> Option<String> {
         let Self::Valid(seen) = self else { return None };
-        seen.desired.recorded.provides().filter(|_| !seen.desired.deleting)
+        seen.recorded().provides().filter(|_| !seen.is_deleting()).map(str::to_owned)
     }
 }
 
@@ -100,7 +100,7 @@ impl Namespace {
     fn refresh(&self, base: &Platform, mut absent: AbsentModules) {
         let sightings = self.members.values().map(|member| member.sighting.borrow().clone());
         let mut providers: Vec<_> =
-            sightings.filter_map(|it| Some((it.valid()?, parse_version(it.provides()?).ok()?))).collect();
+            sightings.filter_map(|it| Some((it.valid()?, parse_version(&it.provides()?).ok()?))).collect();
         // Of several applications of a package the oldest counts: trying out another version suspends nobody.
         providers.sort_by_key(|(seen, _)| seen.application.metadata.creation_timestamp.clone());
         let applications =

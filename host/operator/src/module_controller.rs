@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Error, SeenModule};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::VersionId;
 use barbless_domain::configuration::Configuration;
-use barbless_domain::converge::{DesiredState, Found, Input, ModuleId, Output, Scheduler};
-use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::converge::{Found, Input, ModuleId, ModuleInput, Output, Scheduler};
+use barbless_domain::event::{Failure, Recorded};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::Intervals;
@@ -93,13 +94,15 @@ async fn take_stock(
     }
     let releases = cluster.module_releases(&modules.namespace).await?;
     let mut present = Found::new();
-    for (module, SeenModule { name, desired, .. }) in &seen {
+    for (module, object) in &seen {
+        let name = &object.name;
+        let recorded = object.recorded();
         // A first installation has ended half-way, or none has begun: no loop would answer its webhooks or remove them.
-        if *module != ModuleId::GLOBAL && desired.recorded.provides().is_none() && !releases.contains(name) {
+        if *module != ModuleId::GLOBAL && recorded.provides().is_none() && !releases.contains(name) {
             shared.registrar.withdraw(name).await?;
         }
-        let version = if desired.recorded.has_begun() {
-            desired.recorded.provides().map(str::to_owned)
+        let version = if recorded.has_begun() {
+            recorded.provides().map(str::to_owned)
         } else if releases.contains(name) {
             // Its Module may have been deleted, and its status with it.
             let history = cluster.release_history(&set.packages[module].0).await?;
@@ -147,7 +150,7 @@ struct Conductor<'a> {
     /// The loops that were told to end because their grant or their version changed.
     restarting: BTreeSet<ModuleId>,
     /// What each loop was told last.
-    desired: BTreeMap<ModuleId, Desired>,
+    told: BTreeMap<ModuleId, ApplicationInput>,
     loops: BTreeMap<ModuleId, Handle>,
     /// What modules see.
     platform: watch::Sender<Platform>,
@@ -183,7 +186,7 @@ impl<'a> Conductor<'a> {
             set,
             configuration,
             restarting: BTreeSet::new(),
-            desired: BTreeMap::new(),
+            told: BTreeMap::new(),
             loops: BTreeMap::new(),
             platform,
             inputs,
@@ -227,7 +230,7 @@ impl<'a> Conductor<'a> {
     }
 
     /// The modules stay loaded until the result is dropped.
-    fn preload(&self, wishes: &[(ModuleId, DesiredState)]) -> AbortOnDropHandle<()> {
+    fn preload(&self, wishes: &[(ModuleId, ModuleInput)]) -> AbortOnDropHandle<()> {
         let likely = preload::likely(&self.set, |id| wishes.iter().find(|(module, _)| *module == id)?.1.enabled);
         let loading = preload::load(self.shared, &self.set, &likely);
         AbortOnDropHandle::new(tokio::spawn(async move {
@@ -262,7 +265,7 @@ impl<'a> Conductor<'a> {
                 match shared.cluster.modules().await {
                     Ok(all) => {
                         let own = all.into_iter().find(|it| it.name == name);
-                        return (module, own.map(|it| it.desired.recorded).unwrap_or_default());
+                        return (module, own.map(|it| it.recorded().clone()).unwrap_or_default());
                     }
                     Err(error) => tracing::warn!(module = name, error = error.chain(), "the module cannot restart yet"),
                 }
@@ -273,10 +276,12 @@ impl<'a> Conductor<'a> {
 
     async fn restart(&mut self, module: ModuleId, seen: &SeenModule, recorded: Recorded) {
         self.start_loop(module, seen);
-        let (desired, now) = (Desired { recorded, ..self.desired[&module].clone() }, self.clock.now());
+        let mut input = self.told[&module].clone();
+        input.observed.recorded = recorded;
+        let now = self.clock.now();
         let outputs = self.modules.running().as_mut().map(|running| {
             running.loops.clone_from(&self.loops);
-            running.scheduler.restarted(module, desired, now)
+            running.scheduler.loop_restarted(module, input, now)
         });
         self.perform(outputs.unwrap_or_default()).await;
     }
@@ -302,7 +307,7 @@ impl<'a> Conductor<'a> {
             let mut preloading = Some(self.preload(&first));
             Box::pin(self.start_updated(updated, seen, &first)).await;
             let mut ends: FuturesUnordered<_> = self.loops.keys().map(|module| self.ended(*module)).collect();
-            let mut input = Input::Configured(first);
+            let mut input = Input::Specified(first);
             loop {
                 self.receive(input).await;
                 preloading.take_if(|_| self.modules.scheduler(Scheduler::is_idle) == Some(true));
@@ -310,7 +315,7 @@ impl<'a> Conductor<'a> {
                 let is_drained = inbox.is_empty();
                 input = tokio::select! {
                     Some(input) = inbox.recv() => input,
-                    Some(changed) = wishes.recv() => Input::Configured(changed),
+                    Some(changed) = wishes.recv() => Input::Specified(changed),
                     Ok(()) = configuration.changed() => {
                         let new = configuration.borrow_and_update().clone();
                         self.reconfigure(new);
@@ -347,8 +352,8 @@ impl<'a> Conductor<'a> {
     }
 
     async fn step(&mut self, input: Input) {
-        if let Input::Configured(wishes) = &input {
-            self.desired.extend(wishes.iter().map(|(module, wish)| (*module, wish.desired.clone())));
+        if let Input::Specified(wishes) = &input {
+            self.told.extend(wishes.iter().map(|(module, wish)| (*module, wish.input.clone())));
         }
         let now = self.clock.now();
         let outputs = self.modules.running().as_mut().map(|it| it.scheduler.step(input, now)).unwrap_or_default();

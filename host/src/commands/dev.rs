@@ -300,13 +300,14 @@ async fn start(
     });
     let writer = args.write_permissions.then(|| ManifestWriter::new(vec![(args.package.clone(), manifest.clone())]));
     let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
-    let spec = ApplicationSpec {
+    let mut spec = ApplicationSpec {
         package_name: manifest.name.clone(),
         package_version: manifest.version.to_string(),
         settings: Some(script.settings.clone().into()),
         ..ApplicationSpec::default()
     };
-    cluster.put_application(&id, &spec.with_attachments(&args.attachments.read()?.unwrap_or_default())).await?;
+    args.attachments.read()?.unwrap_or_default().write(&mut spec);
+    cluster.put_application(&id, &spec).await?;
     Ok(Session {
         id,
         manifest,
@@ -361,7 +362,7 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
             let wanted = Value::Object(script.change.settings.clone());
             let seen = session.cluster.change_settings(&session.id, &wanted).await;
             let seen = seen?;
-            generation = generation.max(seen.desired.generation);
+            generation = generation.max(seen.generation());
         }
         wait(session, ui, "changing", move |app| is_installed(app) && app.status().observed_generation >= generation)
             .await?;

@@ -114,10 +114,11 @@ async fn nothing_to_eject(cluster: &Cluster, id: &ApplicationId, has_application
 }
 
 /// An uninstall that has begun is always finished.
-fn check_not_uninstalling(SeenApplication { desired, application, .. }: &SeenApplication) -> Result<(), Report> {
+fn check_not_uninstalling(seen: &SeenApplication) -> Result<(), Report> {
+    let application = &seen.application;
     let is_kept = application.spec.deletion_policy == Some(DeletionPolicy::Orphan)
-        && matches!(desired.deletion_step, None | Some(DeletionStep::Finalize));
-    if (desired.deleting && !is_kept) || desired.recorded.suspension_step.is_some() {
+        && matches!(seen.deletion_step(), None | Some(DeletionStep::Finalize));
+    if (seen.is_deleting() && !is_kept) || seen.recorded().suspension_step.is_some() {
         return Err(Report::new(Code::ReleaseInProgress.as_str(), "the Application is being deleted or suspended")
             .hint("wait for that to finish; if the release is kept, run this command again"));
     }

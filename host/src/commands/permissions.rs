@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::external::http::requested_hosts;
 use barbless_domain::grant::Interface;
 use barbless_domain::grant::needs;
@@ -134,8 +135,8 @@ async fn missing(
             objects.apply(&services.cluster).await;
             let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             instance.auto_grant = Some(AutoGrant::new(purpose));
-            let version = manifest.version.to_string();
-            let (found, result) = survey(Arc::clone(&services), instance, &version, settings.clone()).await;
+            let input = ApplicationInput::of_version(&manifest.version.to_string(), settings.clone());
+            let (found, result) = survey(Arc::clone(&services), instance, input).await;
             all.granted.extend(found.granted);
             all.warnings.extend(found.warnings);
             all.invalid_objects.extend(found.invalid_objects);

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Record, Role, harmless};
-use barbless_domain::event::{Desired, Failure};
+use barbless_domain::application::{ApplicationInput, Observed};
+use barbless_domain::event::Failure;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
@@ -184,20 +184,16 @@ async fn foresee_with(
     let cluster = Cluster::new(harmless(client));
     let mut instance = Instance::new(wish.id.clone(), Arc::clone(&wish.bundles), wish.grants.clone());
     let settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, sources, &wish.settings)).await?;
-    let mut input = Box::pin(cluster.live_input(&wish.id)).await?;
-    input.desired = Desired {
-        generation: 1,
-        version: wish.version.clone(),
-        settings,
-        maintenance: wish.maintenance,
-        take_over: wish.take_over,
-        resource_requests: wish.resource_requests.clone(),
-        rollback_to: None,
-        ..input.desired
-    };
-    input.options.attachments = attachments.read()?.unwrap_or(input.options.attachments);
+    let mut input = Box::pin(cluster.live_input(&wish.id)).await?.for_preview();
+    input.observed = Observed { generation: 1, ..Observed::default() };
+    input.spec.package_version.clone_from(&wish.version);
+    input.spec.settings = Some(settings);
+    input.spec.maintenance = wish.maintenance.then_some(barbless_cluster::crd::Maintenance::NoResourceReconciliation);
+    input.requests.take_over = wish.take_over;
+    input.set_resource_requests(wish.resource_requests.clone());
+    attachments.read()?.inspect(|it| it.write(&mut input.spec));
     instance.repositories = Some(attachments.repositories(&cluster));
-    let cluster = cluster.with_record_source(input.options.take_over_from.as_deref());
+    let cluster = cluster.with_record_source(input.requests.take_over_from.as_deref());
     instance.auto_grant = auto_grant;
     instance.approval = reconciler::DeletionApproval::Warn;
     Ok(Box::pin(predict(&cluster, sandbox, wish, (instance, input), local)).await?.0)

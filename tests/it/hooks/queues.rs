@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::effect::Effect;
-use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Rendered};
+use barbless_domain::event::{Answer, Event, Failure, Loaded, Rendered};
 use barbless_domain::hook::{Binding, Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::{App, step};
@@ -41,8 +42,8 @@ impl Line {
     fn new(hooks: &[HookDeclaration]) -> Self {
         let app = App::new(ApplicationId::new("demo", "rows").unwrap());
         let mut line = Self { app, now: Time(1_000_000), running: Vec::new(), runs: Vec::new() };
-        let desired = Desired { version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
-        let mut events = vec![Event::Observed(desired)];
+        let input = ApplicationInput::of_version("1.0.0", json!({}));
+        let mut events = vec![Event::Input(Box::new(input))];
         while let Some(event) = events.pop() {
             for effect in line.take(event) {
                 let Some(ticket) = effect.ticket() else { continue };

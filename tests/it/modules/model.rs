@@ -101,7 +101,7 @@ impl Model {
 
     fn is_to_be_enabled(&self, own: usize, simulation: &mut SchedulerSimulation) -> bool {
         self.is_wanted(own, simulation)
-            && simulation.member(NAMES[own]).wish.desired.settings.get("off").is_none()
+            && simulation.member(NAMES[own]).wish.input.settings().get("off").is_none()
             && self.0[own]
                 .needs
                 .iter()
@@ -197,8 +197,8 @@ fn disturb(simulation: &mut SchedulerSimulation, count: usize) {
     let number = simulation.random.u32(..);
     match simulation.random.u8(..11) {
         0..3 => simulation.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
-        3 => simulation.wish(name, |it| it.desired.settings = json!({"number": number})),
-        4 => simulation.wish(name, |it| it.desired.settings = json!({"off": number})),
+        3 => simulation.wish(name, |it| it.input.spec.settings = Some(json!({"number": number}))),
+        4 => simulation.wish(name, |it| it.input.spec.settings = Some(json!({"off": number}))),
         5 => simulation.member("global").changes_values = ("afterAll", 1),
         6 => {
             simulation.member(name).changes_values = ("schedule", 1);
@@ -267,7 +267,7 @@ fn schedule(seed: u64, loops: bool) {
     for (own, name) in NAMES[..count].iter().enumerate() {
         let enabled = model.is_to_be_enabled(own, &mut simulation);
         let member = simulation.member(name);
-        assert_eq!(member.released.as_ref(), enabled.then_some(&member.wish.desired.settings), "the release of {name}");
+        assert_eq!(member.released.as_ref(), enabled.then_some(member.wish.input.settings()), "the release of {name}");
         if let Some(app) = &member.app {
             let state = if enabled { "Ready" } else { "Disabled" };
             assert_eq!((app.status().summary.state.as_str(), app.is_listening()), (state, enabled), "{name}: {app:?}");
@@ -276,7 +276,7 @@ fn schedule(seed: u64, loops: bool) {
         }
     }
     let global = simulation.member("global");
-    assert_eq!(global.released.as_ref(), Some(&global.wish.desired.settings));
+    assert_eq!(global.released.as_ref(), Some(global.wish.input.settings()));
 }
 
 fn schedules(count: u64, loops: bool) {

@@ -1,7 +1,8 @@
 //! Tasks, queues and the converge: what comes when.
 
+use barbless_cluster::crd::Maintenance;
 use barbless_domain::converge::{Graph, Input, Policy};
-use barbless_domain::event::{Desired, Event};
+use barbless_domain::event::Event;
 use barbless_domain::hook::Stage::{AfterAll, AfterHelm, BeforeAll, BeforeHelm, OnStartup};
 use barbless_domain::hook::{Change, HookDeclaration, RateLimit, Trigger, WatchEventType};
 use barbless_domain::identity::ApplicationId;
@@ -97,12 +98,12 @@ fn a_changed_config_passes_the_task_that_blocks_main_and_ends_its_back_off() {
     simulation.member("b").fails = Some("apply");
     simulation.pass(100);
     // The cure may be in the settings of a module before it.
-    simulation.wish("a", |it| it.desired.settings = json!({"n": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"n": 1})));
     simulation.settle();
     assert_eq!(simulation.member("a").released, Some(json!({"n": 1})));
     simulation.tasks.clear();
     simulation.member("b").fails = None;
-    simulation.wish("b", |it| it.desired.settings = json!({"n": 2}));
+    simulation.wish("b", |it| it.input.spec.settings = Some(json!({"n": 2})));
     simulation.settle();
     assert_eq!(simulation.tasks[..2], ["main ApplyKubeConfigValues", "main ModuleRun b"]);
 }
@@ -254,7 +255,7 @@ fn the_back_off_grows_from_5_to_32_seconds() {
         simulation.pass(1);
         assert_eq!(only(&simulation.steps, "a apply").len(), attempts + 1);
     }
-    simulation.wish("a", |it| it.desired.retry = "now".to_owned());
+    simulation.wish("a", |it| it.input.requests.retry = "now".to_owned());
     simulation.settle();
     assert_eq!(only(&simulation.steps, "a apply").len(), 7);
 }
@@ -265,7 +266,7 @@ fn a_blocked_main_blocks_neither_parallel_queues_nor_hook_queues() {
     simulation.member("b").hooks = vec![hook("timed", &[])];
     simulation.settle();
     simulation.member("a").fails = Some("apply");
-    simulation.wish("a", |it| it.desired.settings = json!({"n": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"n": 1})));
     simulation.settle();
     simulation.steps.clear();
     simulation.member("b").changes_values = ("schedule", 1);
@@ -355,7 +356,7 @@ fn a_converge_that_waits_lets_tasks_pass_and_does_not_spin() {
     simulation.member("b").hangs = Some("apply");
     simulation.settle();
     simulation.tasks.clear();
-    simulation.wish("a", |it| it.desired.settings = json!({"n": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"n": 1})));
     simulation.pass(200);
     assert_eq!(simulation.tasks, ["main ApplyKubeConfigValues", "main ModuleRun a"]);
     assert_eq!(simulation.scheduler.wake(), None);
@@ -403,7 +404,9 @@ fn the_status_of_a_module_does_not_speak_of_applications() {
     let mut simulation = with_hooks("a", Vec::new());
     simulation.member("a").fails = Some("uninstall");
     for (enabled, says) in [(true, "the module is in maintenance"), (false, "annotate the Module")] {
-        simulation.wish("a", |it| (it.enabled, it.desired.maintenance) = (Some(enabled), true));
+        simulation.wish("a", |it| {
+            (it.enabled, it.input.spec.maintenance) = (Some(enabled), Some(Maintenance::NoResourceReconciliation))
+        });
         simulation.settle();
         let status = json!(simulation.app("a").status()).to_string();
         assert!(status.contains(says) && !status.contains("pplication"), "{status}");
@@ -474,14 +477,14 @@ fn applications_wait_while_a_module_is_configured_but_not_for_ever() {
     simulation.settle();
     assert!(!simulation.paused);
     simulation.member("a").hangs = Some("apply");
-    simulation.wish("a", |it| it.desired.settings = json!({"n": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"n": 1})));
     simulation.pass(limits::MARKETPLACE_PAUSE.as_secs() - 1);
     assert!(simulation.paused);
     simulation.pass(1);
     assert!(!simulation.paused);
 
     let (app, _) = pipeline::step(App::new(ApplicationId::new("demo", "shop").unwrap()), Event::Paused(true), Time(1));
-    let (app, effects) = pipeline::step(app, Event::Observed(Desired::default()), Time(1));
+    let (app, effects) = pipeline::step(app, Event::Input(Box::default()), Time(1));
     assert!(effects.iter().all(|it| it.ticket().is_none()) && app.wake().is_none());
     assert_eq!(app.status().summary.message, "waiting while modules are installed or configured");
     assert!(pipeline::step(app, Event::Paused(false), Time(2)).1[0].ticket().is_some());

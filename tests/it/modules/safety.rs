@@ -17,7 +17,7 @@ fn an_enabled_component_is_not_asked_about_settings_that_were_refused() {
     let mut simulation = two_modules();
     simulation.settle();
     let refusal = RefusedRequest { place: SETTINGS.to_owned(), failure: Failure::new("UnknownKey", "wrod") };
-    simulation.wish("a", |it| (it.desired.settings, it.desired.refused) = (Value::Null, vec![refusal]));
+    simulation.wish("a", |it| (it.input.spec.settings, it.input.refused) = (Some(Value::Null), vec![refusal]));
     simulation.pass(100);
     assert!(simulation.member("a").released.is_some());
     assert_eq!(simulation.app("a").status().summary.message, "UnknownKey: wrod");
@@ -26,13 +26,13 @@ fn an_enabled_component_is_not_asked_about_settings_that_were_refused() {
 #[test]
 fn a_module_that_may_or_may_not_be_enabled_displaces_no_other() {
     let mut simulation = two_modules();
-    simulation.wish("a", |it| it.desired.settings = json!({"off": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"off": 1})));
     simulation.member("b").shuns = "a";
     simulation.settle();
     simulation.member("a").fails = Some("enabled");
-    simulation.wish("a", |it| it.desired.settings = json!({}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({})));
     simulation.settle();
-    simulation.wish("b", |it| it.desired.settings = json!({"n": 1}));
+    simulation.wish("b", |it| it.input.spec.settings = Some(json!({"n": 1})));
     simulation.pass(100);
     assert_eq!(simulation.member("b").released, Some(json!({"n": 1})));
     simulation.member("a").fails = None;
@@ -45,7 +45,7 @@ fn a_module_that_declines_while_another_one_takes_long_is_not_asked_again_at_onc
     let mut simulation = two_modules();
     simulation.member("b").hangs = Some("apply");
     simulation.settle();
-    simulation.wish("a", |it| it.desired.settings = json!({"off": 1}));
+    simulation.wish("a", |it| it.input.spec.settings = Some(json!({"off": 1})));
     simulation.settle();
     assert_eq!(only(&simulation.steps, "a enabled").len(), 2);
 }

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::converge::{DesiredState, Graph, Input, ModuleId, Output, Policy, Provided, Scheduler};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::converge::{Graph, Input, ModuleId, ModuleInput, Output, Policy, Provided, Scheduler};
 use barbless_domain::effect::{Cause, Effect, Signal};
-use barbless_domain::event::{Answer, Desired, Event, Failure, Loaded, Recorded, Rendered};
+use barbless_domain::event::{Answer, Event, Failure, Loaded, Recorded, Rendered};
 use barbless_domain::hook::{Binding, HookDeclaration, Stage};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::module::Module;
@@ -75,7 +76,7 @@ pub(super) struct Member {
     pub(super) changes_values: (&'static str, u32),
     /// Its enabled component says no beside this module.
     pub(super) shuns: &'static str,
-    pub(super) wish: DesiredState,
+    pub(super) wish: ModuleInput,
     /// Its webhooks are.
     pub(super) registered: bool,
     /// The settings of its release.
@@ -118,9 +119,9 @@ impl SchedulerSimulation {
 
     pub(super) fn with(modules: Vec<Module>, policy: Policy, loops: bool) -> Self {
         let graph = Arc::new(Graph::new(modules).unwrap());
-        let desired = Desired { generation: 1, version: "1.0.0".to_owned(), settings: json!({}), ..Desired::default() };
+        let input = ApplicationInput::of_version("1.0.0", json!({}));
         let member =
-            |id| (id, Member { wish: DesiredState { enabled: None, desired: desired.clone() }, ..Member::default() });
+            |id| (id, Member { wish: ModuleInput { enabled: None, input: input.clone() }, ..Member::default() });
         let members = graph.iter().map(|(id, _)| id).chain([ModuleId::GLOBAL]).map(member).collect();
         let mut simulation = Self {
             scheduler: Scheduler::new(Arc::clone(&graph), policy, Platform::default(), &BTreeMap::new()),
@@ -152,7 +153,7 @@ impl SchedulerSimulation {
         let present = self.members.iter().filter(|(_, it)| it.released.is_some() || it.recorded.has_begun());
         let present = present.map(|(id, it)| (*id, it.recorded.provides().map(|it| it.parse().unwrap()))).collect();
         self.scheduler = Scheduler::new(Arc::clone(&self.graph), self.policy, Platform::default(), &present);
-        self.inputs = [Input::Configured(self.members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into();
+        self.inputs = [Input::Specified(self.members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into();
         (self.paused, self.provided) = (true, Provided::default());
         if let Some(model) = &mut self.model {
             model.restart(&self.graph, &present);
@@ -169,8 +170,8 @@ impl SchedulerSimulation {
         if let Some(model) = &mut self.model {
             model.forget_turn(&self.graph, id);
         }
-        let desired = self.member_of(id).wish.desired.clone();
-        let outputs = self.scheduler.updated(Arc::clone(&self.graph), vec![(id, desired)], self.now);
+        let input = self.member_of(id).wish.input.clone();
+        let outputs = self.scheduler.updated(Arc::clone(&self.graph), vec![(id, input)], self.now);
         self.perform(outputs);
     }
 
@@ -180,7 +181,7 @@ impl SchedulerSimulation {
         let name = ApplicationId::module("modules", self.graph.name(id)).unwrap();
         let app = self.loops.then(|| App::with_intervals(name, intervals));
         let member = self.member_of(id);
-        (member.app, member.wish.desired.recorded) = (app, member.recorded.clone());
+        (member.app, member.wish.input.observed.recorded) = (app, member.recorded.clone());
         (member.inbox, member.flying, member.observed) = Default::default();
     }
 
@@ -197,10 +198,10 @@ impl SchedulerSimulation {
     }
 
     /// Changes its ModuleConfig.
-    pub(super) fn wish(&mut self, name: &str, change: impl FnOnce(&mut DesiredState)) {
+    pub(super) fn wish(&mut self, name: &str, change: impl FnOnce(&mut ModuleInput)) {
         change(&mut self.member(name).wish);
         let wish = (self.graph.id(name).unwrap(), self.member(name).wish.clone());
-        self.input(Input::Configured(vec![wish]));
+        self.input(Input::Specified(vec![wish]));
     }
 
     pub(super) fn input(&mut self, input: Input) {
@@ -302,8 +303,8 @@ impl SchedulerSimulation {
     fn work(&mut self, index: usize) -> bool {
         let (id, member) = &mut self.members[index];
         let Some(event) = member.inbox.pop_front() else { return self.end_a_step(index) };
-        let before = if let Event::Observed(it) = &event {
-            std::mem::replace(&mut member.observed, it.settings.clone())
+        let before = if let Event::Input(it) = &event {
+            std::mem::replace(&mut member.observed, it.settings().clone())
         } else {
             Value::Null
         };

@@ -72,8 +72,8 @@ async fn the_commands_that_why_suggests_for_a_failing_hook_work() {
     cli.shows("skip web left --undo", &["skip-hooks=before\n"]).await;
     cli.shows("skip web --undo", &[]).await;
     cli.shows("skip web --undo", &["nothing to undo"]).await;
-    let desired = env.cluster.application(&env.id("web")).await.unwrap().unwrap().desired;
-    assert!(desired.skip_hooks.is_empty() && !desired.skip_delete_hooks);
+    let requests = env.cluster.application(&env.id("web")).await.unwrap().unwrap().input().requests;
+    assert!(requests.skip_hooks.is_empty() && !requests.skip_delete_hooks);
 
     env.install("waiting", "needy", json!({})).await;
     cli.shows("scheduler", &["RequirementsUnmet", ">= 1", "Scheduled"]).await;

@@ -39,7 +39,7 @@ async fn of_two_operators_one_works_and_nobody_notices_the_hand_over() {
     second.stop().await;
     env.change("web", json!({"releaseChannel": "the end of the test"})).await;
     while let Some(barbless_cluster::ApplicationEvent::Applied(seen)) = changes.next().await
-        && seen.desired.generation == 1
+        && seen.generation() == 1
     {
         assert_eq!(condition(&json!(*seen.application), "Ready"), "True/Ready");
     }

@@ -51,7 +51,7 @@ async fn adopt(engine: &TestEngine, source: PackageSource, templates: &[Object])
     let app = engine.install("r", source, nothing()).await;
     assert_eq!(app.failure().await.reason, "ReleaseOfHelm");
     engine.cluster.annotate_application(&app.id, TAKE_OVER, Some("true")).await.unwrap();
-    app.wait("asked to adopt", |app| app.desired().is_some_and(|it| it.take_over)).await;
+    app.wait("asked to adopt", |app| app.input().is_some_and(|it| it.requests.take_over)).await;
     app
 }
 

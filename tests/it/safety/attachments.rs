@@ -86,7 +86,7 @@ async fn restart(env: &OperatorEnv, operator: TestOperator) -> TestOperator {
     let operator = env.operator(&[]).await;
     eventually("a reconciliation", async || {
         let app = operator.shared.fleet.get(&env.id("web")).ok_or("no loop")?.state();
-        let is_done = app.desired().is_some() && app.is_idle() && app.status().summary.state == "Ready";
+        let is_done = app.input().is_some() && app.is_idle() && app.status().summary.state == "Ready";
         is_done.then_some(()).ok_or_else(|| format!("{:?}", app.status().summary))
     })
     .await;

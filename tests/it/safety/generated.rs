@@ -266,14 +266,14 @@ async fn a_certificate_is_renewed_without_any_change() {
     let template = r#"{{ $it := genSelfSignedCertWithKey "a" nil nil 3 (genPrivateKey "ed25519") }}
 {apiVersion: v1, kind: Secret, metadata: {name: tls}, data: {crt: {{ $it.Cert | b64enc }}, key: {{ $it.Key | b64enc }} }}"#;
     let app = engine.install("app", package("t"), nothing()).await;
-    let desired = app.ready().await.desired().unwrap().clone();
+    let input = app.ready().await.input().unwrap().clone();
     crate::support::stop(&app.handle).await;
     app.set_package(package("t").with("templates/tls.yaml", template));
     let start = async |moment| {
         let mut instance = Instance::new(app.id.clone(), Arc::clone(&app.bundles) as Arc<dyn Bundles>, Grants::AsAsked);
         (instance.moment, instance.intervals.restoration) = (moment, Duration::from_millis(500));
         let handle = driver::start(Arc::clone(&engine.services), instance);
-        handle.send(Event::Observed(desired.clone())).await;
+        handle.send(Event::Input(Box::new(input.clone()))).await;
         handle.wait_for(|app| app.is_idle() && app.status().summary.state == "Ready").await.unwrap();
         handle
     };

@@ -90,7 +90,7 @@ impl History {
         let operator = self.env.operator(&[]).await;
         eventually("a reconciliation", async || {
             let app = operator.shared.fleet.get(&self.env.id("app")).ok_or("no loop")?.state();
-            let is_done = app.desired().is_some() && app.is_idle() && app.status().summary.state == "Ready";
+            let is_done = app.input().is_some() && app.is_idle() && app.status().summary.state == "Ready";
             is_done.then_some(()).ok_or_else(|| format!("{:?}", app.status().summary))
         })
         .await;

@@ -288,7 +288,7 @@ async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
         let operator = start().await;
         cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
         eventually("the installation", async || {
-            let recorded = cluster.application(&id).await.unwrap().unwrap().desired.recorded;
+            let recorded = cluster.application(&id).await.unwrap().unwrap().recorded();
             if recorded.installed { Ok(()) } else { Err(format!("{recorded:?}")) }
         })
         .await;
@@ -307,7 +307,7 @@ async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
     };
     crd("DELETE").await.unwrap();
     eventually("the Application to terminate", async || {
-        cluster.application(&id).await.unwrap().unwrap().desired.deleting.then_some(()).ok_or_else(String::new)
+        cluster.application(&id).await.unwrap().unwrap().is_deleting().then_some(()).ok_or_else(String::new)
     })
     .await;
     let (stop, task) = start().await;

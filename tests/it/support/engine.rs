@@ -154,10 +154,10 @@ impl TestEngine {
                     _ => continue,
                 };
                 for one in applications.into_iter().filter(|one| one.id == own) {
-                    if !one.desired.deleting {
+                    if !one.is_deleting() {
                         cluster.ensure_finalizer(&own).await.unwrap();
                     }
-                    seen.send(Event::Observed(one.desired)).await;
+                    seen.send(one.event()).await;
                 }
             }
         });

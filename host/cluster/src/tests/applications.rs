@@ -77,8 +77,8 @@ async fn the_schema_accepts_what_deckhouse_documents_and_refuses_the_rest() {
             "blockOnAlerts": {"enabled": true, "severity": 4}},
     });
     let seen = cluster.patch_application(&app(), &good).await.expect("accepted");
-    assert_eq!(seen.desired.settings, json!({"replicas": 1, "any": {"depth": [1, "x"]}}));
-    assert!(seen.desired.maintenance);
+    assert_eq!(*seen.input().settings(), json!({"replicas": 1, "any": {"depth": [1, "x"]}}));
+    assert!(seen.input().is_in_maintenance());
     for bad in [
         json!({"maintenance": "Sleep"}),
         json!({"packageVersion": null}),
@@ -100,33 +100,33 @@ async fn applications_are_watched_with_what_they_want() {
         async || tokio::time::timeout(Duration::from_secs(10), events.next()).await.expect("in time").expect("no end");
     let ApplicationEvent::Synced { applications, malformed } = next().await else { panic!("not synchronised") };
     assert_eq!((applications.len(), malformed.len()), (1, 0));
-    assert_eq!((applications[0].id.clone(), applications[0].desired.version.as_str()), (app(), "1.0.0"));
+    assert_eq!((applications[0].id.clone(), applications[0].input().version()), (app(), "1.0.0"));
 
     cluster.change_settings(&app(), &json!({"replicas": 3})).await.expect("changed");
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!((seen.desired.settings.clone(), seen.desired.generation), (json!({"replicas": 3}), 2));
+    assert_eq!((seen.input().settings().clone(), seen.generation()), (json!({"replicas": 3}), 2));
     cluster.annotate_application(&app(), RETRY, Some("now")).await.expect("annotated");
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!(seen.desired.retry, "now");
+    assert_eq!(seen.input().requests.retry, "now");
     cluster.annotate_application(&app(), ROLLBACK_TO, Some("0")).await.expect("annotated");
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!(seen.desired.rollback_to, Some(0));
+    assert_eq!(seen.input().requests.rollback_to, Some(0));
     // The request becomes one with a number, and goes; one that is another by now stays.
     assert!(cluster.replace_annotation(&app(), ROLLBACK_TO, "0", Some("4")).await.expect("replaced"));
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!(seen.desired.rollback_to, Some(4));
+    assert_eq!(seen.input().requests.rollback_to, Some(4));
     assert!(!cluster.replace_annotation(&app(), ROLLBACK_TO, "3", None).await.expect("another one"));
     assert!(cluster.replace_annotation(&app(), ROLLBACK_TO, "4", None).await.expect("removed"));
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!(seen.desired.rollback_to, None);
+    assert_eq!(seen.input().requests.rollback_to, None);
     assert!(!cluster.replace_annotation(&app(), ROLLBACK_TO, "4", None).await.expect("gone already"));
     cluster.annotate_application(&app(), TAKE_OVER, Some("perhaps")).await.expect("annotated");
     let ApplicationEvent::Applied(seen) = next().await else { panic!("a bad value is not fatal") };
-    assert!(!seen.desired.take_over);
-    assert_eq!(seen.desired.refused.iter().map(|it| it.place.as_str()).collect::<Vec<_>>(), [TAKE_OVER]);
+    assert!(!seen.input().requests.take_over);
+    assert_eq!(seen.input().refused.iter().map(|it| it.place.as_str()).collect::<Vec<_>>(), [TAKE_OVER]);
     cluster.annotate_application(&app(), FIELD_CONFLICTS, Some("[]")).await.expect("annotated");
     let ApplicationEvent::Applied(seen) = next().await else { panic!("not applied") };
-    assert_eq!(seen.desired.field_conflicts, "[]");
+    assert_eq!(seen.input().requests.field_conflicts, "[]");
 
     // A name that is no name of an application is seen, and seen to go. It is from before the definition had a rule for it.
     let definition = reference("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "applications.deckhouse.io");
@@ -169,7 +169,7 @@ async fn the_finalizer_holds_an_application() {
     assert!(!cluster.ensure_finalizer(&app()).await.expect("there already"));
     assert!(cluster.delete_application(&app()).await.expect("asked to go"));
     let seen = cluster.application(&app()).await.expect("an answer").expect("held");
-    assert!(seen.desired.deleting);
+    assert!(seen.is_deleting());
     assert_eq!(seen.application.metadata.finalizers, Some(vec!["example.org/other".to_owned(), FINALIZER.to_owned()]));
     assert!(cluster.remove_finalizer(&app()).await.expect("removed"));
     assert!(cluster.application(&app()).await.expect("an answer").is_some(), "another finalizer holds it");
@@ -189,12 +189,12 @@ async fn a_status_keeps_its_times_of_transition_and_is_written_only_when_it_chan
     let shown = seen.application.status.clone().expect("a status");
     let times: Vec<&str> = shown.conditions.iter().map(|it| it.last_transition_time.as_str()).collect();
     assert_eq!(times, ["2026-11-30T07:00:00Z", "2026-11-30T09:00:00Z"]);
-    assert_eq!(seen.desired.generation, 1, "a status is no change of what is wanted");
+    assert_eq!(seen.generation(), 1, "a status is no change of what is wanted");
 
     // A condition that is no longer said goes, and so does the step of a deletion.
     assert!(cluster.persist_deletion_step(&app(), DeletionStep::Uninstall).await.expect("written"));
     let seen = cluster.application(&app()).await.expect("an answer").expect("there");
-    assert_eq!(seen.desired.deletion_step, Some(DeletionStep::Uninstall));
+    assert_eq!(seen.deletion_step(), Some(DeletionStep::Uninstall));
     let mut fewer = status("True");
     fewer.conditions.truncate(1);
     assert!(cluster.write_status(&app(), fewer, time("2026-11-30T10:00:00Z")).await.expect("written"));
@@ -299,7 +299,7 @@ async fn the_step_of_a_deletion_is_never_taken_back() {
     cluster.delete_application(&app()).await.expect("asked to go");
     let step = || async {
         let seen = cluster.application(&app()).await.expect("an answer").expect("there");
-        seen.desired.deletion_step
+        seen.deletion_step()
     };
     for _ in 0..20 {
         let steps = [DeletionStep::BeforeHooks, DeletionStep::Purge, DeletionStep::Uninstall, DeletionStep::StopHooks];

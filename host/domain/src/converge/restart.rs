@@ -4,38 +4,41 @@ use std::sync::Arc;
 
 use super::work::worker;
 use super::{Graph, Input, ModuleId, Output, Phase, QueueId, Reason, Scheduler, Task};
+use crate::application::ApplicationInput;
 use crate::effect::Cause;
-use crate::event::{Desired, Event};
+use crate::event::Event;
 use crate::queue::{Position, Queue, Time};
 
 impl Scheduler {
-    /// A module, or the global hooks, got a new loop that knows nothing yet. `desired` has the status that the old one left.
+    /// Internal. A module, or the global hooks, got a new loop that knows nothing yet. `input` has the status that the old one
+    /// left.
+    #[doc(hidden)]
     #[must_use]
-    pub fn restarted(&mut self, id: ModuleId, desired: Desired, now: Time) -> Vec<Output> {
+    pub fn loop_restarted(&mut self, id: ModuleId, input: ApplicationInput, now: Time) -> Vec<Output> {
         self.now = now;
-        self.introduce(id, desired);
+        self.introduce(id, input);
         self.step(Input::Tick, now)
     }
 
-    /// Internal. These modules have other versions, and got new loops as for [`Self::restarted`]. None of them runs before a
+    /// Internal. These modules have other versions, and got new loops as for [`Self::loop_restarted`]. None of them runs before a
     /// converge has checked the requirements of `graph`, for which [`Graph::has_order_of`] must hold.
     #[doc(hidden)]
     #[must_use]
-    pub fn updated(&mut self, graph: Arc<Graph>, modules: Vec<(ModuleId, Desired)>, now: Time) -> Vec<Output> {
+    pub fn updated(&mut self, graph: Arc<Graph>, modules: Vec<(ModuleId, ApplicationInput)>, now: Time) -> Vec<Output> {
         debug_assert!(graph.has_order_of(&self.graph));
         (self.graph, self.now) = (graph, now);
-        modules.into_iter().for_each(|(id, desired)| self.introduce(id, desired));
+        modules.into_iter().for_each(|(id, input)| self.introduce(id, input));
         self.request_converge(Reason::KubeConfigChanged);
         self.step(Input::Tick, now)
     }
 
     /// Tells a new loop what the old one knew.
-    fn introduce(&mut self, id: ModuleId, desired: Desired) {
+    fn introduce(&mut self, id: ModuleId, input: ApplicationInput) {
         let module = self.modules.get(id.0).cloned();
-        if module.as_ref().map_or(desired.recorded.has_begun(), |it| it.present) {
+        if module.as_ref().map_or(input.observed.recorded.has_begun(), |it| it.present) {
             self.tell(id, Event::Found);
         }
-        self.tell(id, Event::Observed(desired));
+        self.tell(id, Event::Input(Box::new(input)));
         if let Some(module) = module {
             if module.switch == Some(false) {
                 self.tell(id, Event::SwitchedOff(true));

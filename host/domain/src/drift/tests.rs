@@ -21,11 +21,12 @@ fn fields_are_named_as_in_conflicts_and_ignored_by_prefix() {
         (json!([{"object": "Deployment/web", "field": ".spec.rep"}, {"object": "Service/web"}]), &all[..]),
         (json!([{"object": "*/web"}]), &[]),
     ] {
-        let policy = DriftPolicy::of(&json!({"mode": "Report", "ignore": ignore})).unwrap();
+        let policy =
+            DriftPolicy::new(&serde_json::from_value(json!({"mode": "Report", "ignore": ignore})).unwrap()).unwrap();
         let rules = policy.ignore_rules(std::slice::from_ref(&applied));
         assert_eq!(edited_fields(&applied.target, &live, &applied.object, &rules), expected, "{ignore}");
     }
-    assert_eq!([json!(null), json!({"mode": "Disabled"})].map(|it| DriftPolicy::of(&it)), [None, None]);
+    assert_eq!(DriftPolicy::new(&DriftDetection { mode: DriftMode::Disabled, ignore: Vec::new() }), None);
 }
 
 #[test]

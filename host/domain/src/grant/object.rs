@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::kinds::is_host_domain;
 use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
-use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::identity::{ApplicationId, ObjectRef, can_hold_record, is_release_record};
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
 use crate::reason::Code;
@@ -14,7 +14,7 @@ use crate::reason::Code;
 /// Name and value of the label that the objects of the host itself carry.
 pub(super) const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
 /// How the names of release records begin.
-pub(super) const RECORD_PREFIX: &str = "sh.helm.release.v1.";
+pub(super) const RECORD_PREFIX: &str = crate::identity::RELEASE_RECORD_PREFIX;
 /// Secrets that are credentials as soon as they exist: the cluster fills them, or believes them.
 const CREDENTIAL_TYPES: [&str; 2] = ["kubernetes.io/service-account-token", "bootstrap.kubernetes.io/token"];
 /// Metadata that the API server sets.
@@ -107,19 +107,10 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
     Ok(())
 }
 
-fn can_hold_record(gvk: &Gvk) -> bool {
-    gvk.is_core("Secret") || gvk.is_core("ConfigMap")
-}
-
-/// Whether an object of this kind and name is a release record.
-pub(crate) fn is_record(gvk: &Gvk, name: &str, object: &Value) -> bool {
-    can_hold_record(gvk) && (name.starts_with(RECORD_PREFIX) || object["type"] == "helm.sh/release.v1")
-}
-
 /// Whether writing an object would change or forge a release record. Helm selects its records by label alone, and so do we
 /// among ConfigMaps.
 pub(crate) fn passes_for_record(target: &ObjectRef, object: &Value) -> bool {
-    is_record(&target.gvk, &target.name, object)
+    is_release_record(&target.gvk, &target.name, object)
         || (can_hold_record(&target.gvk) && object["metadata"]["labels"]["owner"] == "helm")
 }
 

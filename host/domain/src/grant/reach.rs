@@ -5,7 +5,7 @@ use std::fmt;
 use serde_json::Value;
 
 use super::needs::flow_mapping;
-use super::object::{is_in_other_namespace, is_record};
+use super::object::is_in_other_namespace;
 use super::{Decision, Grant, Permission, Scope, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
 use crate::reason::Code;
@@ -160,7 +160,7 @@ impl fmt::Display for Wanted<'_> {
 pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Value) -> bool {
     let metadata = &object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
-    let is_record = is_record(gvk, name, object);
+    let is_record = crate::identity::is_release_record(gvk, name, object);
     if !application.is_module() && !is_in_other_namespace(application, object) {
         let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
         return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));

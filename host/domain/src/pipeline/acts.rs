@@ -3,8 +3,9 @@
 use super::App;
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
+use crate::application::ApplicationInput;
 use crate::effect::{Cause, Effect};
-use crate::event::{Desired, Failure};
+use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
 use crate::limits;
 use crate::queue::{Ticket, Time};
@@ -104,10 +105,10 @@ impl App {
             Task::Switch(at) => self.switch_act(*at),
             Task::Requirements => Act::effect(Effect::CheckRequirements { ticket: self.ticket() }),
             Task::Configure => {
-                if let Some(failure) = self.desired().and_then(Desired::without_settings) {
+                if let Some(failure) = self.input().and_then(ApplicationInput::without_settings) {
                     return Act::Fail(failure.clone());
                 }
-                let settings = self.desired.as_ref().map(|desired| desired.settings.clone()).unwrap_or_default();
+                let settings = self.input().map(|input| input.settings().clone()).unwrap_or_default();
                 Act::effect(Effect::Configure { ticket: self.ticket(), settings })
             }
             Task::Enable(at) => self.enable_act(*at, attempt),
@@ -167,13 +168,13 @@ impl App {
                 .stage_act(Stage::BeforeHelm, index, attempt)
                 .unwrap_or(Act::Become(Task::Run { at: RunAt::Render, applies, changed })),
             RunAt::Render => {
-                let take_over = self.desired.as_ref().is_some_and(|desired| desired.take_over);
+                let take_over = self.input().is_some_and(|input| input.requests.take_over);
                 Act::effect(Effect::Render { ticket: self.ticket(), maintenance, take_over })
             }
             RunAt::Apply => {
                 self.release = true;
                 self.facts.tracking = None;
-                let take_over = self.desired.as_ref().is_some_and(|desired| desired.take_over);
+                let take_over = self.input().is_some_and(|input| input.requests.take_over);
                 let field_conflicts = self.field_conflicts();
                 Act::effect(Effect::Apply { ticket: self.ticket(), maintenance, take_over, field_conflicts })
             }
@@ -209,7 +210,7 @@ impl App {
     }
 
     fn field_conflicts(&self) -> String {
-        self.desired.as_ref().map(|desired| desired.field_conflicts.clone()).unwrap_or_default()
+        self.input().map(|input| input.requests.field_conflicts.clone()).unwrap_or_default()
     }
 
     fn uninstall(&mut self, skip_hooks: bool) -> Act {
@@ -269,7 +270,7 @@ impl App {
     fn remove_act(&mut self, step: DeletionStep, at: RemoveAt, attempt: u32) -> Act {
         // Whatever is loaded has its say, whether it was ever configured or not: an earlier process may have run its hooks,
         // and what they made they alone know. Before there are settings that are valid, hooks see the defaults.
-        let skipped = self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks);
+        let skipped = self.input().is_some_and(|input| input.requests.skip_delete_hooks);
         let skip_hooks = self.loaded.is_none() || skipped;
         let hook_step = matches!(step, DeletionStep::BeforeHooks | DeletionStep::AfterHooks);
         let next = |step: DeletionStep| match step.next() {

@@ -44,9 +44,9 @@ impl App {
             self.end_wait_for_hook();
         }
         if self.ends_approval(&task, &answer) {
-            self.used_approval.clone_from(&self.options.deletion_approval);
+            self.used_approval = self.input().and_then(|it| it.requests.deletion_approval.clone());
         }
-        if matches!(answer, Answer::Rendered(_)) && self.options.drift.is_some() {
+        if matches!(answer, Answer::Rendered(_)) && self.detects_drift() {
             // The rules may have changed.
             self.objects_touched(now);
         }

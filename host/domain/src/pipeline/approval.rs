@@ -21,7 +21,7 @@ impl App {
     /// Whether somebody asked for the removal by name: the `Application` is deleted, or the ModuleConfig disables the module.
     #[must_use]
     pub fn is_removal_explicit(&self) -> bool {
-        let mut refused = self.desired.iter().flat_map(|it| &it.refused);
+        let mut refused = self.input.iter().flat_map(|it| &it.refused);
         let unreadable = refused.any(|it| it.failure.reason == Code::BadModuleConfig);
         (self.removing && self.retention.is_none()) || (self.is_switched_off && !self.unmet().is_empty() && !unreadable)
     }

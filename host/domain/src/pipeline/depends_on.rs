@@ -6,9 +6,10 @@
 
 use super::App;
 use super::task::{EnableAt, RunAt, SwitchAt, Task};
+use crate::application::ApplicationInput;
 use crate::depends_on::{DependencyState, DependencyStatus};
 use crate::effect::Effect;
-use crate::event::{Desired, Rendered};
+use crate::event::Rendered;
 use crate::queue::{Entry, Time};
 
 impl App {
@@ -49,21 +50,30 @@ impl App {
     }
 
     /// Takes the state of the dependencies, and continues at once if the last of them has become ready.
-    pub(super) fn follow_dependencies(&mut self, old: Option<&Desired>, now: Time, out: &mut Vec<Effect>) {
-        let has_new_settings = old.zip(self.desired()).is_some_and(|(old, new)| {
+    pub(super) fn follow_dependencies(
+        &mut self,
+        old: Option<&ApplicationInput>,
+        new: &ApplicationInput,
+        now: Time,
+        out: &mut Vec<Effect>,
+    ) {
+        let has_new_settings = old.is_some_and(|old| {
             // Null stands for settings that cannot be read, which may come back unchanged.
-            old.settings != new.settings && !old.settings.is_null() && !new.settings.is_null() && !new.maintenance
+            old.settings() != new.settings()
+                && !old.settings().is_null()
+                && !new.settings().is_null()
+                && !new.is_in_maintenance()
         });
         if has_new_settings {
             self.facts.is_change_pending = true;
         }
-        if self.facts.dependencies == self.options.dependencies {
+        if self.facts.dependencies == new.observed.dependencies {
             return;
         }
         let was_unready = self.has_unready_dependency();
         let was_switch_held = self.is_held_by_dependencies()
             && self.lifecycle.head().is_some_and(|it| matches!(it.task, Task::Switch(_)));
-        self.facts.dependencies.clone_from(&self.options.dependencies);
+        self.facts.dependencies.clone_from(&new.observed.dependencies);
         if !was_unready || self.has_unready_dependency() {
             return;
         }

@@ -108,7 +108,7 @@ impl App {
     }
 
     fn corrects_drift(&self) -> bool {
-        self.options.drift.as_ref().is_some_and(|it| it.corrects)
+        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects)
     }
 
     /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.
@@ -125,7 +125,7 @@ impl App {
             };
             Some(format!("{} (not corrected: {why})", drift::describe(&edit.target, &edit.fields)))
         };
-        let lines = Vec::from_iter(edits.iter().filter(|_| self.options.drift.is_some()).filter_map(line));
+        let lines = Vec::from_iter(edits.iter().filter(|_| self.detects_drift()).filter_map(line));
         if lines != self.facts.edited {
             if !lines.is_empty() {
                 out.push(Effect::Warn(Failure::new(OBJECTS_EDITED, lines.join("; "))));

@@ -20,7 +20,7 @@ impl App {
 
     /// Why the sources of an application's settings cannot be used. This freezes it too.
     pub(crate) fn missing_settings(&self) -> Option<&Failure> {
-        self.desired()?.without_settings().filter(|_| !self.id.is_module())
+        self.input()?.without_settings().filter(|_| !self.id.is_module())
     }
 
     /// Freezes or unfreezes an application, and returns the unmet requirements to act on. Without a release there is nothing

@@ -229,13 +229,13 @@ impl App {
 
     /// Whether an operator wants a hook not to run.
     pub(super) fn is_skipped(&self, hook: &str) -> bool {
-        self.desired.as_ref().is_some_and(|desired| desired.skip_hooks.iter().any(|name| name == hook))
+        self.input().is_some_and(|input| input.requests.skip_hooks.iter().any(|name| name == hook))
     }
 
     /// The hooks that an operator skips are others: what waits for those that are skipped now is dropped; those that run
     /// again see everything once.
     pub(super) fn skips_changed(&mut self, now: Time) {
-        let skipped = self.desired.as_ref().map(|desired| desired.skip_hooks.clone()).unwrap_or_default();
+        let skipped = self.input().map(|input| input.requests.skip_hooks.clone()).unwrap_or_default();
         for queue in self.hooks.values_mut() {
             queue.retain_waiting(|task| {
                 let stays = !skipped.contains(&task.hook);

@@ -1,5 +1,6 @@
 //! The state of an application as documents, for `barbless queue`, `scheduler` and `dump`.
 
+use barbless_api::crd::BlockedBy;
 use serde::Serialize;
 
 use super::{App, Task};
@@ -38,30 +39,6 @@ pub struct TaskView {
     pub retry_in_seconds: Option<u64>,
     /// The last failure.
     pub error: Option<Failure>,
-}
-
-/// What an application waits for, as `status.blockedBy`. Internal: not part of the stable API.
-///
-/// A failing lifecycle hook is not named here; it is the last failed run in `status.recentRuns`.
-#[doc(hidden)]
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct BlockedBy {
-    /// The hook whose binding is not synchronised, or else the queued hook that has failed most often.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hook: Option<String>,
-    /// The binding of that hook that is not synchronised.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub binding: Option<String>,
-    /// The first Application of `spec.dependsOn` that an installation or upgrade waits for, as `NAMESPACE/NAME`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub dependency: Option<String>,
-    /// The module that fails or awaits approval before this one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub module: Option<String>,
-    /// The reason code with which the requested rollback is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rollback: Option<String>,
 }
 
 impl TaskView {
@@ -146,7 +123,8 @@ impl App {
         }
     }
 
-    /// `None` if nothing of that kind blocks it. Internal: not part of the stable API.
+    /// Internal. What keeps it from making progress. A failing lifecycle hook is not named: it is the last failed run in
+    /// `status.recentRuns`.
     #[doc(hidden)]
     #[must_use]
     pub fn blocked_by(&self) -> Option<BlockedBy> {

@@ -20,7 +20,7 @@ impl App {
         let is_waiting = failure.reason == Code::HookNotYet && !self.id.is_module();
         let Some(hook) = self.next_lifecycle_hook().filter(|_| is_waiting) else { return false };
         let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
-        let timeout = self.options.release.timeout.unwrap_or(APPLY_DEADLINE);
+        let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
         let deadline = since.after(timeout);
         if now >= deadline {
             *failure = Code::HookWaitTimedOut

@@ -16,8 +16,8 @@ impl App {
     }
 
     pub(super) fn push_update(&mut self, now: Time) {
-        let Some(desired) = self.desired.as_ref() else { return };
-        let version = desired.version.clone();
+        let Some(input) = self.input.as_ref() else { return };
+        let version = input.version().to_owned();
         self.values_loop = 0;
         self.candidate = None;
         if self.facts.target.replace(version.clone()).as_ref() != Some(&version) {
@@ -147,13 +147,13 @@ impl App {
     }
 
     pub(super) fn begin_removal(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let Some(desired) = self.desired.as_ref() else { return };
+        let Some(input) = self.input.as_ref() else { return };
         // What is removed is what was installed: the version that is wanted may never have been there.
-        let version = self.facts.version.clone().unwrap_or_else(|| desired.version.clone());
-        let mut step = desired.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
+        let version = self.facts.version.clone().unwrap_or_else(|| input.version().to_owned());
+        let mut step = input.observed.deletion_step.unwrap_or(DeletionStep::BeforeHooks);
         // An uninstall that has begun is finished: half a release cannot be resumed.
         self.retention =
-            self.options.retention.filter(|_| matches!(step, DeletionStep::BeforeHooks | DeletionStep::Finalize));
+            input.observed.retention.filter(|_| matches!(step, DeletionStep::BeforeHooks | DeletionStep::Finalize));
         if let Some(retention) = self.retention {
             step = DeletionStep::Finalize;
             out.push(Effect::Warn(retention.warning()));

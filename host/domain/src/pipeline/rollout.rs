@@ -73,14 +73,14 @@ impl App {
             return Rollout::RollingBack;
         }
         // A hold ends when another version is loaded and rendered, which may fail in turn.
-        let is_loaded = self.loaded().map(|it| &it.version) == self.desired().map(|it| &it.version);
+        let is_loaded = self.loaded().map(|it| it.version.as_str()) == self.input().map(|it| it.version());
         let head = self.lifecycle.head().filter(|head| !head.cancelled);
         let is_changing =
             matches!(self.facts.manifests, Condition::False { .. }) || head.is_some_and(|it| it.failure.is_some());
         if is_inactive || (self.facts.held.is_some() && is_loaded && !is_changing) {
             return Rollout::Paused;
         }
-        if self.facts.held.is_none() && self.installed_version() == self.desired().map(|it| it.version.as_str()) {
+        if self.facts.held.is_none() && self.installed_version() == self.input().map(|it| it.version()) {
             return self.installed_rollout();
         }
         if !is_loaded && self.is_held_by_dependencies() {
@@ -104,7 +104,7 @@ impl App {
         if let Some(why) = degraded.or_else(|| facts.availability.stalled()) {
             return Rollout::Degraded(why);
         }
-        if let Some(workload) = facts.health.iter().flat_map(|it| it.unavailable_workloads()).next() {
+        if let Some(workload) = facts.health.iter().flat_map(|it| crate::health::unavailable_workloads(it)).next() {
             return Rollout::Unavailable(format!("{} has Pods that are not ready", workload.resource));
         }
         if let Some((hook, _)) = facts.probes.iter().find(|(_, it)| matches!(it, Probe::Failed(_))) {

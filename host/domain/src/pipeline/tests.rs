@@ -1,4 +1,8 @@
 //! The step function against a world that answers, fails, dawdles and interrupts.
+#![allow(
+    deprecated,
+    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +10,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::event::{Failure, Released, Rendered};
+use crate::event::{Desired, Failure, Released, Rendered};
 use crate::fixtures::{at, desired, hook, objects, released};
 use crate::hook::{Binding, Change, WatchEventType};
 use crate::limits;

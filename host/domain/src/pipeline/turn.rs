@@ -8,8 +8,9 @@ use std::sync::Arc;
 use super::App;
 use super::answers::failure_of;
 use super::task::{DisableAt, EnableAt, Task};
+use crate::application::ApplicationInput;
 use crate::effect::{Cause, Effect, Signal};
-use crate::event::{Answer, Desired};
+use crate::event::Answer;
 use crate::hook::Stage;
 use crate::queue::{Position, Ticket, Time};
 use crate::reason::Code;
@@ -126,7 +127,7 @@ impl App {
     }
 
     pub(super) fn disables_without_hooks(&self) -> bool {
-        self.id.is_module() && self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks)
+        self.id.is_module() && self.input().is_some_and(|input| input.requests.skip_delete_hooks)
     }
 
     /// Any other removal of a module is like a suspension, which orphans survive.
@@ -210,7 +211,7 @@ impl App {
                 let ticket = self.ticket();
                 progress = Progress::Prelude(ticket);
                 // The component would judge the defaults, and its no uninstalls.
-                if let Some(failure) = self.desired().and_then(Desired::without_settings).cloned() {
+                if let Some(failure) = self.input().and_then(ApplicationInput::without_settings).cloned() {
                     self.facts.converged(Code::SettingsInvalid.as_str(), Some(&failure));
                     return self.end_turn(turn.ticket, Answer::Failed(failure), now, out);
                 }
@@ -258,7 +259,7 @@ impl App {
             self.push(Task::Disable(DisableAt::Bindings), now);
         }
         self.begin_reconciliation(now);
-        if let Some(revision) = self.desired.as_ref().and_then(|it| it.rollback_to).filter(|_| self.rollback.is_none())
+        if let Some(revision) = self.input().and_then(ApplicationInput::rollback_to).filter(|_| self.rollback.is_none())
         {
             self.begin_rollback(revision, now, out);
         }

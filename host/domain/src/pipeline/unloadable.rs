@@ -25,7 +25,7 @@ impl App {
     }
 
     fn skips_delete_hooks(&self) -> bool {
-        self.desired.as_ref().is_some_and(|desired| desired.skip_delete_hooks)
+        self.input().is_some_and(|input| input.requests.skip_delete_hooks)
     }
 
     /// Decides whether a deletion continues without the package. If it waits instead, `failure` gets a hint.

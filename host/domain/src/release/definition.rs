@@ -57,7 +57,7 @@ pub fn check_definition(old: &Value, new: &Value) -> Result<(), UnsafeDefinition
     }
     let served = versions(new, true);
     match versions(old, true).into_iter().find(|version| !served.contains(version)) {
-        Some(version) if CrdPolicy::of(new) != Some(CrdPolicy::Replace) => {
+        Some(version) if super::spec::crd_policy(new) != Some(CrdPolicy::Replace) => {
             refused(format!("version {version} would no longer be served, and others may use it"))
         }
         _ => Ok(()),

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+pub use barbless_api::crd::CrdPolicy;
+use barbless_api::crd::ReleaseSettings;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::event::{Failure, RefusedRequest};
@@ -15,34 +17,20 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// The annotation with which a plan marks the objects of `crds/` that have a [`CrdPolicy`]. A package cannot set it.
 pub const CRD_POLICY_ANNOTATION: &str = "packages.deckhouse.io/crd-policy";
 
-/// What happens to the objects in `crds/`. Without a policy, a CRD is upgraded if that is safe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CrdPolicy {
-    /// They are left out.
-    Skip,
-    /// Missing ones are created, and existing ones are not changed.
-    Create,
-    /// An existing CRD is upgraded even if others manage its fields, or if it stops serving a version.
-    Replace,
-}
-
-impl CrdPolicy {
-    /// The policy that a plan has marked an object with.
-    #[must_use]
-    pub fn of(object: &Value) -> Option<Self> {
-        Self::deserialize(&object["metadata"]["annotations"][CRD_POLICY_ANNOTATION]).ok()
-    }
+/// The policy that a plan has marked an object with.
+#[must_use]
+pub fn crd_policy(object: &Value) -> Option<CrdPolicy> {
+    CrdPolicy::deserialize(&object["metadata"]["annotations"][CRD_POLICY_ANNOTATION]).ok()
 }
 
 /// Whether an object of a plan is created if it is missing, and otherwise left alone.
 #[must_use]
 pub fn is_create_only(object: &Value) -> bool {
-    CrdPolicy::of(object) == Some(CrdPolicy::Create)
+    crd_policy(object) == Some(CrdPolicy::Create)
 }
 
-/// `spec.release`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
+/// `spec.release`, with its defaults.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReleaseSpec {
     /// `name`.
     pub name: Option<String>,
@@ -50,30 +38,38 @@ pub struct ReleaseSpec {
     pub skips_waiting: bool,
     /// `timeout`, if it is valid.
     pub timeout: Option<Duration>,
-    /// `crds`.
+    /// `crds`. Without a policy, a CRD is upgraded if that is safe.
     pub crds: Option<CrdPolicy>,
     /// `skipSchemaValidation`.
     pub skips_schema_validation: bool,
 }
 
-impl ReleaseSpec {
-    /// Reads the JSON of `spec.release`.
-    #[must_use]
-    pub fn of(release: &Value) -> Self {
-        let timeout = release["timeout"].as_str().and_then(barbless_compat::duration::parse);
+impl Default for ReleaseSpec {
+    fn default() -> Self {
+        Self::from(&ReleaseSettings::default())
+    }
+}
+
+impl From<&ReleaseSettings> for ReleaseSpec {
+    fn from(settings: &ReleaseSettings) -> Self {
+        // Without `..`, so that a new field does not compile until it has a meaning.
+        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation } = settings;
+        let timeout = timeout.as_deref().and_then(barbless_compat::duration::parse);
         Self {
-            name: release["name"].as_str().map(str::to_owned),
-            skips_waiting: release["wait"] == false,
+            name: name.clone(),
+            skips_waiting: *wait == Some(false),
             timeout: timeout.filter(|it| !it.is_zero() && *it <= TIMEOUT_MAX),
-            crds: CrdPolicy::deserialize(&release["crds"]).ok(),
-            skips_schema_validation: release["skipSchemaValidation"] == true,
+            crds: *crds,
+            skips_schema_validation: *skip_schema_validation == Some(true),
         }
     }
+}
 
-    /// The warning about a timeout that [`Self::of`] ignores.
+impl ReleaseSpec {
+    /// The warning about a timeout that is ignored.
     #[must_use]
-    pub fn refusal(release: &Value) -> Option<RefusedRequest> {
-        (release["timeout"].is_string() && Self::of(release).timeout.is_none()).then(|| RefusedRequest {
+    pub fn refusal(settings: &ReleaseSettings) -> Option<RefusedRequest> {
+        (settings.timeout.is_some() && Self::from(settings).timeout.is_none()).then(|| RefusedRequest {
             place: "spec.release.timeout".to_owned(),
             failure: Code::FieldHasNoEffect
                 .failure("it must be more than 0s and at most 24h, so the default applies")

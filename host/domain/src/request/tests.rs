@@ -1,4 +1,5 @@
 use super::*;
+use crate::limits::FIELD_CONFLICTS_BYTES;
 
 fn read(annotations: &[(&str, &str)]) -> Requests {
     Requests::of(&annotations.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())

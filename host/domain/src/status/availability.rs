@@ -39,7 +39,7 @@ impl Availability {
             return Self { is_rolling_out: self.is_rolling_out || is_applying, workloads: BTreeMap::new() };
         };
         let allowed = if self.is_rolling_out { ROLLOUT_DEADLINE } else { RECOVERY_DEADLINE };
-        let workloads = BTreeMap::from_iter(health.unavailable_workloads().map(|health| {
+        let workloads = BTreeMap::from_iter(crate::health::unavailable_workloads(health).map(|health| {
             let known = self.workloads.get(&health.resource).filter(|it| it.health == *health);
             let deadline = known.map_or(Some(now.after(allowed)), |it| it.deadline).filter(|at| now < *at);
             (health.resource.clone(), Unavailable { health: health.clone(), deadline })

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use super::availability::Availability;
 use super::{Condition, is_denial};
+use crate::application::ApplicationInput;
 use crate::approval::APPROVAL_REQUIRED;
 use crate::depends_on::DependencyStatus;
-use crate::event::{Desired, Failure, Loaded, Recorded};
+use crate::event::{Failure, Loaded, Recorded};
 use crate::health::{ApplicationHealth, Unhealthy};
 use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task, WaitingHook};
 use crate::queue::Time;
@@ -123,12 +124,14 @@ impl Facts {
     }
 
     /// Records a new state of the object. What failed for another spec says nothing about this one.
-    pub(crate) fn observed(&mut self, old: Option<&Desired>, new: &Desired) {
-        self.generation = new.generation;
+    pub(crate) fn observed(&mut self, old: Option<&ApplicationInput>, new: &ApplicationInput) {
+        self.generation = new.observed.generation;
         // Automatic updates, settings sources and rollbacks do not change the generation.
         let is_same = old.is_some_and(|old| {
-            (old.generation, &old.version, &old.settings, old.rollback_to)
-                == (new.generation, &new.version, &new.settings, new.rollback_to)
+            old.observed.generation == new.observed.generation
+                && old.version() == new.version()
+                && old.settings() == new.settings()
+                && old.rollback_to() == new.rollback_to()
         });
         if !is_same {
             self.last_failure = None;
@@ -156,7 +159,7 @@ impl Facts {
 
     /// Why the objects are not healthy.
     pub(crate) fn unscaled(&self) -> Option<Unhealthy> {
-        Some(self.availability.explain(self.health.as_ref()?.unhealthy()?))
+        Some(self.availability.explain(crate::health::unhealthy(self.health.as_ref()?)?))
     }
 
     /// The availability of the workloads at `now`.

@@ -1,4 +1,8 @@
 //! The status in every situation, reached through the step function and compared as a whole.
+#![allow(
+    deprecated,
+    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
+)]
 
 use serde_json::json;
 

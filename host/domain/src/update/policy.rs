@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use barbless_api::crd::{ApplicationSpec, Day, Update, UpdateMode};
 use jiff::Timestamp;
 use semver::Version;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::catalogue::text;
 use crate::event::Failure;
 use crate::reason::Code;
 use crate::requirement::Constraint;
 
 /// How long an upgrade is observed by default.
 const OBSERVATION: Duration = Duration::from_secs(5 * 60);
-const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+const DAYS: [Day; 7] = [Day::Mon, Day::Tue, Day::Wed, Day::Thu, Day::Fri, Day::Sat, Day::Sun];
 const DAY_MINUTES: i64 = 24 * 60;
 
 /// The parts of an Application's spec that decide its version.
@@ -50,18 +50,31 @@ struct Window {
     length: i64,
 }
 
-impl UpdateSpec {
-    /// Reads the spec of an Application.
-    #[must_use]
-    pub fn of(spec: &Value) -> Self {
-        let (update, rollback) = (&spec["update"], &spec["autoRollback"]);
-        let has_source = !update["channel"].is_null() || !update["versions"].is_null();
-        let period = crate::schedule::go_duration(text(rollback, "/observationPeriod"));
+impl From<&ApplicationSpec> for UpdateSpec {
+    fn from(spec: &ApplicationSpec) -> Self {
+        let update = spec.update.as_ref().filter(|it| it.channel.is_some() || it.versions.is_some());
+        let observation = spec.auto_rollback.as_ref().filter(|it| it.enabled).map(|rollback| {
+            rollback.observation_period.as_deref().and_then(crate::schedule::go_duration).unwrap_or(OBSERVATION)
+        });
+        // `status.update` stores the digest, and an absent list is null in it.
+        let sources = Some(&spec.settings_from).filter(|it| !it.is_empty());
         Self {
-            package_version: text(spec, "/packageVersion").to_owned(),
-            settings_digest: crate::values::digest(&json!([spec["settings"], spec["settingsFrom"]])),
-            policy: has_source.then(|| Policy::of(update)),
-            observation: (rollback["enabled"] == true).then(|| period.unwrap_or(OBSERVATION)),
+            package_version: spec.package_version.clone(),
+            settings_digest: crate::values::digest(&json!([spec.settings, sources])),
+            policy: update.map(Policy::of),
+            observation,
+        }
+    }
+}
+
+impl UpdateSpec {
+    /// A spec that cannot be read. Nothing is updated, and nothing is downgraded.
+    pub(crate) fn invalid(package_version: &str, why: &str) -> Self {
+        Self {
+            package_version: package_version.to_owned(),
+            settings_digest: String::new(),
+            policy: Some(Err(Code::BadUpdatePolicy.failure(why))),
+            observation: None,
         }
     }
 
@@ -103,31 +116,30 @@ impl UpdateSpec {
 }
 
 impl Policy {
-    fn of(update: &Value) -> Result<Self, Failure> {
+    fn of(update: &Update) -> Result<Self, Failure> {
         let bad = |why: String, hint: &str| Code::BadUpdatePolicy.failure(why).hint(hint);
-        if update["blockOnAlerts"]["enabled"] == true {
+        if update.block_on_alerts.as_ref().is_some_and(|it| it.enabled) {
             return Err(bad("blockOnAlerts is not supported, so nothing is updated".into(), "remove blockOnAlerts"));
         }
-        let versions = update["versions"].as_str().map(Constraint::parse).transpose();
+        let versions = update.versions.as_deref().map(Constraint::parse).transpose();
         let versions =
             versions.map_err(|error| bad(format!("versions: {error}"), "write a range such as '>=1.2 <2'"))?;
         let mut windows = Vec::new();
-        for (index, window) in update["windows"].as_array().into_iter().flatten().enumerate() {
-            let times = minutes(text(window, "/from")).zip(minutes(text(window, "/to")));
+        for (index, window) in update.windows.iter().enumerate() {
+            let times = minutes(&window.from).zip(minutes(&window.to));
             let (from, to) = times
                 .filter(|(from, to)| from != to)
                 .ok_or_else(|| bad(format!("windows[{index}] is empty"), "give different times as HH:MM in UTC"))?;
-            let days = window["days"].as_array().filter(|days| !days.is_empty());
-            let open = (0..).zip(DAYS).filter(|(_, day)| days.is_none_or(|days| days.iter().any(|it| it == day)));
+            let open = (0..).zip(DAYS).filter(|(_, day)| window.days.is_empty() || window.days.contains(day));
             let length = (to - from).rem_euclid(DAY_MINUTES);
             windows.extend(open.map(|(day, _)| Window { start: day * DAY_MINUTES + from, length }));
         }
-        let mode = match text(update, "/mode") {
-            "Auto" => Mode::Auto,
-            "Manual" => Mode::Manual,
-            _ => Mode::AutoPatch,
+        let mode = match update.mode {
+            UpdateMode::Auto => Mode::Auto,
+            UpdateMode::Manual => Mode::Manual,
+            UpdateMode::AutoPatch => Mode::AutoPatch,
         };
-        Ok(Self { mode, channel: update["channel"].as_str().map(channel_tag), versions, windows })
+        Ok(Self { mode, channel: update.channel.as_deref().map(channel_tag), versions, windows })
     }
 
     pub(super) fn allows(&self, version: &Version) -> bool {

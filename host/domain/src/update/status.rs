@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::UpdateSpec;
-use crate::event::{Desired, Failure, RefusedRequest};
+use crate::application::ApplicationInput;
+use crate::event::{Failure, RefusedRequest};
 use crate::release::ReleaseStatus;
 
 /// `status.update`.
@@ -114,17 +115,18 @@ impl UpdateStatus {
         self.selection(spec).map(|it| it.version.as_str())
     }
 
-    /// Puts the selection into what the application is told.
-    pub fn apply_to(&self, spec: &UpdateSpec, desired: &mut Desired) {
+    /// Internal. Puts the selected version, and the rollback to it, into the input of the application.
+    #[doc(hidden)]
+    pub fn select(&self, spec: &UpdateSpec, input: &mut ApplicationInput) {
         let Some(selection) = self.selection(spec) else { return };
-        desired.version.clone_from(&selection.version);
-        let rollback = selection.rollback.as_ref().filter(|it| it.generation == desired.generation);
-        desired.rollback_to = desired.rollback_to.or(rollback.and_then(|it| it.revision));
+        input.spec.package_version.clone_from(&selection.version);
+        let rollback = selection.rollback.as_ref().filter(|it| it.generation == input.observed.generation);
+        input.observed.automatic_rollback = rollback.and_then(|it| it.revision);
         if let Some(Rollback { from, .. }) = selection.overrules(spec) {
             let message = format!("version {from} failed and was rolled back to {}", selection.version);
             let failure = Failure::new(super::ROLLED_BACK, message)
                 .hint("status.update.failed says why; change the version or the settings to try again");
-            desired.refused.push(RefusedRequest { place: "spec.packageVersion".to_owned(), failure });
+            input.refused.push(RefusedRequest { place: "spec.packageVersion".to_owned(), failure });
         }
     }
 

@@ -1,3 +1,8 @@
+#![allow(
+    deprecated,
+    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
+)]
+
 use serde_json::{Value, json};
 
 use super::*;

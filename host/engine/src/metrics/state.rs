@@ -44,7 +44,9 @@ impl Gauges {
                 self.add(RESOURCES, &[application, ("status", status)], (*count).into());
             }
         }
-        if app.desired().is_some_and(|it| it.maintenance && !it.deleting) && status.summary.state != "Suspended" {
+        if app.input().is_some_and(|it| it.is_in_maintenance() && !it.observed.is_deleting)
+            && status.summary.state != "Suspended"
+        {
             let id = app.id();
             let labels = [
                 application,

@@ -28,6 +28,7 @@ mod effects;
 pub(crate) mod handle;
 pub(crate) mod inspect;
 mod live;
+mod partial_input;
 mod pending_approval;
 pub(crate) mod settings_from;
 mod spans;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use barbless_domain::application::Intent;
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::configuration::Configuration;
@@ -16,7 +17,6 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::input::Intent;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
 
@@ -160,7 +160,7 @@ pub(crate) fn deletion_rule(env: &Environment, intent: &Intent, action: ReleaseA
         DeletionApproval::Unattended => DeletionRule::Allowed,
         DeletionApproval::Warn => DeletionRule::Reported,
         DeletionApproval::Configured(configuration) if is_unattended(&configuration.borrow()) => DeletionRule::Allowed,
-        DeletionApproval::Configured(_) => DeletionRule::NeedsApproval(intent.desired.generation),
+        DeletionApproval::Configured(_) => DeletionRule::NeedsApproval(intent.input.observed.generation),
     }
 }
 

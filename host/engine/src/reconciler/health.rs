@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use barbless_cluster::{Observation, WatchSpec};
+use barbless_domain::application::Intent;
 use barbless_domain::event::Event;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::health::ApplicationHealth;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::Gvk;
-use barbless_domain::input::Intent;
 use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
 use barbless_domain::release::{ReleaseObject, ReleaseStatus};
 use barbless_health::{Health, Member, Verdict};
@@ -60,7 +60,7 @@ struct Monitor {
 pub(crate) fn watch(health: &HealthMonitor, intent: &Intent, digest: &str, objects: &[ReleaseObject]) {
     let components = health.packages.current().map(|package| package.assessors.clone()).unwrap_or_default();
     let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
-    let detects_drift = intent.options.drift.is_some();
+    let detects_drift = intent.input.detects_drift();
     let mut monitor = locked(&health.watch);
     if monitor.as_ref().is_some_and(|monitor| monitor.digests == digests && monitor.detects_drift == detects_drift) {
         return;

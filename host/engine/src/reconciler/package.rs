@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use barbless_domain::application::Intent;
 use barbless_domain::attachment::Resolved;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::input::Intent;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
@@ -151,7 +151,7 @@ impl PackageData {
     ) -> Arc<Value> {
         Arc::new(without_helm_values(
             effective,
-            &intent.desired.settings,
+            intent.input.settings(),
             identity.map_or(&self.helm_values, |it| &it.helm_values),
         ))
     }

@@ -1,10 +1,10 @@
 //! Reads the history of a release, and the identity that follows from it.
 
 use barbless_cluster::{Record, RecordError, SIGN_RECORDS, SuspendedRelease};
+use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::request::TAKE_OVER;
@@ -34,11 +34,11 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 /// generated values.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
     let mut history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
-    if intent.desired.take_over && !env.instance.is_standalone {
+    if intent.input.requests.take_over && !env.instance.is_standalone {
         // A preview has no key, and must read these records as the operator does.
         history.iter_mut().for_each(Record::disown_if_standalone);
     }
-    let may_adopt = intent.desired.take_over || intent.desired.deleting;
+    let may_adopt = intent.input.requests.take_over || intent.input.observed.is_deleting;
     if !may_adopt && Record::awaiting_adoption(&history).is_some_and(Record::is_standalone) {
         return Err(Code::ReleaseNotAdopted
             .failure("a release of this name was installed without an operator")
@@ -52,7 +52,12 @@ pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Re
 
 /// The other namespace that a take-over is asked to get Helm's records from.
 fn requested_source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str> {
-    intent.options.take_over_from.as_deref().filter(|it| intent.desired.take_over && *it != env.id.namespace())
+    intent
+        .input
+        .requests
+        .take_over_from
+        .as_deref()
+        .filter(|it| intent.input.requests.take_over && *it != env.id.namespace())
 }
 
 /// The same, if the grant allows it.
@@ -62,7 +67,7 @@ pub(crate) fn source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a st
 
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
-    intent.options.release.check_name(&env.id)?;
+    intent.input.release().check_name(&env.id)?;
     let source = source(env, intent);
     let cluster = env.cluster.with_record_source(source);
     let mut history = history(env, intent).await?;

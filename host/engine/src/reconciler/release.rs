@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use barbless_domain::endpoint::Endpoint;
+use barbless_domain::application::status::Publication;
+use barbless_domain::endpoint::endpoints;
+use barbless_domain::event::Event;
 use barbless_domain::queue::Time;
-use barbless_domain::release::InventoryItem;
+use barbless_domain::release::{InventoryItem, Plan};
 use serde_json::Value;
-use tokio::sync::watch;
 
 use self::planning::Planned;
 use super::environment::{Environment, locked};
@@ -44,16 +45,12 @@ pub(crate) struct Release {
     cache: Mutex<ReleaseCache>,
     /// The number of objects in the last apply.
     pub(crate) objects: Arc<AtomicUsize>,
-    /// The outputs of the applied release. They can change while the rest of the status does not.
-    pub(crate) outputs: watch::Sender<BTreeMap<String, String>>,
 }
 
 /// What the last render or apply found. A new process finds all of it again.
 #[derive(Default)]
 pub(crate) struct ReleaseCache {
     pub(crate) planned: Option<Arc<Planned>>,
-    /// The effective settings and the addresses of the objects in the cluster.
-    pub(crate) published: Option<(Arc<Value>, Vec<Endpoint>)>,
     /// The objects of the last revision that have to be in the cluster.
     lasting: Option<Arc<[InventoryItem]>>,
     /// The last render found Secrets of the release, but no records.
@@ -66,13 +63,22 @@ pub(crate) struct ReleaseCache {
 
 impl Release {
     pub(crate) fn new(runner: Arc<HookRunner>, health: Arc<HealthMonitor>) -> Self {
-        let (env, gate, packages) = (runner.env.clone(), runner.gate.clone(), runner.packages.clone());
-        let (cache, objects, outputs) = Default::default();
-        Self { env, gate, packages, runner, health, cache, objects, outputs }
+        Self {
+            env: runner.env.clone(),
+            gate: runner.gate.clone(),
+            packages: runner.packages.clone(),
+            runner,
+            health,
+            cache: Mutex::default(),
+            objects: Arc::default(),
+        }
     }
 
-    fn publish_outputs(&self, outputs: BTreeMap<String, String>) {
-        self.outputs.send_if_modified(|it| std::mem::replace(it, outputs) != *it);
+    /// Tells the loop what the status shows of a plan whose objects are in the cluster.
+    async fn publish(&self, plan: &Plan, settings: Arc<Value>, outputs: BTreeMap<String, String>) {
+        let publication = Publication { settings, endpoints: endpoints(plan.objects().map(|it| &it.object)), outputs };
+        // A dry run has no inbox.
+        let _ = self.env.events.send(Event::Published(Box::new(publication))).await;
     }
 
     pub(crate) fn cache(&self) -> MutexGuard<'_, ReleaseCache> {

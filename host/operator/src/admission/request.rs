@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use barbless_cluster::ApplicationSpec;
 use barbless_domain::admission::Review;
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
@@ -148,7 +149,10 @@ impl RawReview {
             Review { new: parse(Object { status: None, ..self.new })?, old: self.old.map(parse).transpose()? };
         // Settings are for the version that runs, which an update may have selected.
         for object in review.old.iter_mut().chain([&mut review.new]) {
-            let selected = update.as_ref().and_then(|it| it.version(&UpdateSpec::of(&object["spec"])));
+            let selected = update.as_ref().and_then(|update| {
+                let spec = ApplicationSpec::deserialize(&object["spec"]).ok()?;
+                update.version(&UpdateSpec::from(&spec))
+            });
             if let Some((version, spec)) = selected.zip(object["spec"].as_object_mut()) {
                 spec.insert("packageVersion".to_owned(), version.into());
             }
@@ -178,7 +182,8 @@ mod tests {
     fn settings_are_checked_against_the_version_that_an_update_selected() {
         let status = json!({"update": {"selected": {"version": "1.3.0", "packageVersion": "1.0.0"}}});
         let object = |version: &str| {
-            let object = json!({"metadata": {}, "spec": {"packageVersion": version}, "status": status});
+            let object =
+                json!({"metadata": {}, "spec": {"packageName": "web", "packageVersion": version}, "status": status});
             serde_json::from_str(&object.to_string()).unwrap()
         };
         for (written, checked) in [("1.0.0", "1.3.0"), ("2.0.0", "2.0.0")] {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Error, SeenApplication};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Trust;
 use barbless_domain::depends_on::DependencyStatus;
@@ -78,12 +79,12 @@ impl Supervisor {
             // One that was there before the modules can still be deleted.
             ObservedApplication::Valid(seen)
                 if self.shared.modules().is_some_and(|it| it.namespace() == seen.id.namespace())
-                    && !seen.desired.deleting =>
+                    && !seen.is_deleting() =>
             {
                 let why = Code::NamespaceOfModules
                     .failure("this namespace has the releases and Secrets of the modules")
                     .hint("install the application in another namespace");
-                self.refuse((seen.id.namespace(), seen.id.name()), seen.desired.generation, &why).await
+                self.refuse((seen.id.namespace(), seen.id.name()), seen.generation(), &why).await
             }
             ObservedApplication::Valid(seen) => {
                 super::record_key::wait(&self.assignment.being_signed, |ids| ids.contains(&seen.id)).await;
@@ -109,13 +110,13 @@ impl Supervisor {
     async fn claim(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
         let cluster = &self.assignment.services.cluster;
         // Without our finalizer, a deleted one only waits for the finalizers of others.
-        let Some(seen) = cluster.application(id).await?.filter(|it| it.has_finalizer() || !it.desired.deleting) else {
+        let Some(seen) = cluster.application(id).await?.filter(|it| it.has_finalizer() || !it.is_deleting()) else {
             return Ok(None);
         };
         if !seen.has_finalizer() {
             cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await?;
         }
-        if !seen.desired.deleting {
+        if !seen.is_deleting() {
             match Box::pin(cluster.ensure_marker(&seen)).await {
                 Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
                     tracing::warn!(application = %id, error = error.chain(), "--cascade=orphan cannot be recognized; set spec.deletionPolicy");
@@ -164,7 +165,7 @@ impl Supervisor {
         tokio::spawn(async move {
             let rests = |app: &App| {
                 let has_ended = app.lifecycle().head().is_none_or(|head| head.failure.is_some());
-                app.desired().is_some() && (has_ended || app.is_waiting_for_dependencies())
+                app.input().is_some() && (has_ended || app.is_waiting_for_dependencies())
             };
             starting
                 .wait_for(|app| {
@@ -193,13 +194,13 @@ impl Supervisor {
         handle.send(pause(&mut paused)).await;
         let mut observer = SpecObserver::new(handle.clone());
         Box::pin(updater.resume(&known)).await;
-        let mut told = updater.with_selection(&known);
+        let mut told = updater.input(&known);
         let shared = Arc::clone(&self.shared);
         let mut dependency_changes = shared.fleet.dependency_changes.subscribe();
         let dependencies =
             |seen: &SeenApplication| shared.fleet.dependencies(seen, shared.config.watch_namespace.as_deref());
         observer.set_dependencies(dependencies(&known));
-        observer.observe(&told).await;
+        observer.observe(&known, told.clone()).await;
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
             tokio::select! {
@@ -216,9 +217,9 @@ impl Supervisor {
                     }
                     continue;
                 }
-                () = updater.changed(&told.desired) => {
-                    Box::pin(updater.decide(&told)).await;
-                    tell(&mut observer, &mut told, updater.with_selection(&known), dependencies(&known)).await;
+                () = updater.changed(&told) => {
+                    Box::pin(updater.decide(&known, &told)).await;
+                    tell(&mut observer, &known, &mut told, updater.input(&known), dependencies(&known)).await;
                     continue;
                 }
                 Ok(()) = paused.changed() => {
@@ -265,14 +266,14 @@ impl Supervisor {
                 continue;
             }
             // `kubectl replace` takes it off.
-            if !seen.has_finalizer() && !seen.desired.deleting && Box::pin(self.claim(&seen.id)).await.is_err() {
+            if !seen.has_finalizer() && !seen.is_deleting() && Box::pin(self.claim(&seen.id)).await.is_err() {
                 return;
             }
-            if seen.desired.generation != known.desired.generation {
+            if seen.generation() != known.generation() {
                 updater.set_spec(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
-            tell(&mut observer, &mut told, updater.with_selection(&known), dependencies(&known)).await;
+            tell(&mut observer, &known, &mut told, updater.input(&known), dependencies(&known)).await;
         }
     }
 }
@@ -284,12 +285,13 @@ fn uses_approvals(trust: &Trust) -> bool {
 /// A new spec and the current state of its dependencies are one input, so that an upgrade never starts on an older state.
 async fn tell(
     observer: &mut SpecObserver,
-    told: &mut SeenApplication,
-    new: SeenApplication,
+    seen: &SeenApplication,
+    told: &mut ApplicationInput,
+    new: ApplicationInput,
     dependencies: Vec<DependencyStatus>,
 ) {
-    if observer.set_dependencies(dependencies) || new.desired != told.desired {
-        observer.observe(&new).await;
+    if observer.set_dependencies(dependencies) || new != *told {
+        observer.observe(seen, new.clone()).await;
     }
     *told = new;
 }

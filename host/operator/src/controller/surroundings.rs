@@ -68,7 +68,7 @@ async fn check_modules_namespace(
     let elsewhere = cluster.modules().await?.into_iter().find(|seen| {
         let is_ours = modules.ids().any(|id| !id.is_global() && id.name() == seen.name)
             || configuration.modules().contains_key(&seen.name);
-        is_ours && seen.desired.recorded.has_begun() && seen.namespace != modules.namespace()
+        is_ours && seen.recorded().has_begun() && seen.namespace != modules.namespace()
     });
     let Some(SeenModule { name, namespace, .. }) = elsewhere else { return Ok(()) };
     let message = format!("module {name} is installed in namespace '{namespace}', not in '{}'", modules.namespace());

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use barbless_catalog::offers::OfferWatch;
 use barbless_cluster::{Error, EventType, SeenApplication};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::LOCAL;
-use barbless_domain::event::Desired;
 use barbless_domain::pipeline::{App, Rollout};
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::Platform;
@@ -19,7 +19,6 @@ use barbless_engine::reconciler::{Handle, Services};
 use futures::future::OptionFuture;
 use jiff::Timestamp;
 use serde::Deserialize as _;
-use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -52,11 +51,13 @@ struct State {
 }
 
 /// `None` until the application has heard what it was told.
-fn progress(app: &App, told: &Desired, status: &UpdateStatus) -> Option<Progress> {
-    let heard = app.desired()?;
+fn progress(app: &App, told: &ApplicationInput, status: &UpdateStatus) -> Option<Progress> {
+    let heard = app.input()?;
     let rollout = || if status.is_paused() { app.rollout_after_pause() } else { app.rollout() };
-    ((heard.generation, &heard.version, heard.rollback_to) == (told.generation, &told.version, told.rollback_to))
-        .then(|| (app.installed_version().map(str::to_owned), rollout()))
+    let has_heard = heard.observed.generation == told.observed.generation
+        && heard.version() == told.version()
+        && heard.rollback_to() == told.rollback_to();
+    has_heard.then(|| (app.installed_version().map(str::to_owned), rollout()))
 }
 
 impl Updater {
@@ -72,7 +73,7 @@ impl Updater {
         if self.state.is_none() && spec.update.is_none() && spec.auto_rollback.is_none() && stored.is_none() {
             return;
         }
-        let parsed = UpdateSpec::of(&json!(spec));
+        let parsed = UpdateSpec::from(spec);
         let state = self.state.get_or_insert_with(|| {
             Box::new(State {
                 spec: parsed.clone(),
@@ -91,7 +92,7 @@ impl Updater {
 
     /// An Application that was restored without its status must not downgrade its release. Waits until that can be read.
     pub(super) async fn resume(&mut self, seen: &SeenApplication) {
-        let is_new = seen.desired.recorded.version.is_none() && !seen.desired.deleting;
+        let is_new = seen.recorded().version.is_none() && !seen.is_deleting();
         let Some(state) = self.state.as_mut().filter(|it| is_new && it.spec.has_policy()) else { return };
         let cluster = self.services.cluster.with_application_uid(&seen.uid);
         loop {
@@ -122,16 +123,16 @@ impl Updater {
     }
 
     /// The Application as its loop is to see it.
-    pub(super) fn with_selection(&self, seen: &SeenApplication) -> SeenApplication {
-        let mut seen = seen.clone();
+    pub(super) fn input(&self, seen: &SeenApplication) -> ApplicationInput {
+        let mut input = seen.input();
         if let Some(state) = &self.state {
-            state.status.apply_to(&state.spec, &mut seen.desired);
+            state.status.select(&state.spec, &mut input);
         }
-        seen
+        input
     }
 
     /// Waits until [`Self::decide`] is due. Cancel safe.
-    pub(super) async fn changed(&mut self, told: &Desired) {
+    pub(super) async fn changed(&mut self, told: &ApplicationInput) {
         let Some(state) = &mut self.state else { return std::future::pending().await };
         let State { status, offers, platform, decided, recheck_at, .. } = &mut **state;
         let moved = |app: &App| progress(app, told, status).is_some_and(|now| Some(&now) != decided.as_ref());
@@ -144,15 +145,15 @@ impl Updater {
         }
     }
 
-    pub(super) async fn decide(&mut self, told: &SeenApplication) {
+    pub(super) async fn decide(&mut self, seen: &SeenApplication, told: &ApplicationInput) {
         let Some(state) = &mut self.state else { return };
-        (state.decided, state.recheck_at) = (self.handle.read(|app| progress(app, &told.desired, &state.status)), None);
-        let Some((installed, rollout)) = state.decided.as_ref().filter(|_| !told.desired.deleting) else { return };
+        (state.decided, state.recheck_at) = (self.handle.read(|app| progress(app, told, &state.status)), None);
+        let Some((installed, rollout)) = state.decided.as_ref().filter(|_| !told.observed.is_deleting) else { return };
         let offers = state.offers.as_mut().and_then(OfferWatch::current);
-        let platform = state.platform.borrow_and_update().clone().seen_by(&told.application.spec.package_name);
+        let platform = state.platform.borrow_and_update().clone().seen_by(&told.spec.package_name);
         let situation = Situation {
             spec: &state.spec,
-            generation: told.desired.generation,
+            generation: told.observed.generation,
             installed: installed.as_deref(),
             rollout,
             offers: offers.as_ref(),
@@ -160,7 +161,7 @@ impl Updater {
             now: Timestamp::now(),
         };
         let Decision { mut status, event, recheck, .. } = update::decide(&state.status, &situation);
-        let (cluster, id) = (self.services.cluster.with_application_uid(&told.uid), &told.id);
+        let (cluster, id) = (self.services.cluster.with_application_uid(&seen.uid), &seen.id);
         let stored = async {
             if status.needs_revision() {
                 let history = cluster.release_history(id).await?;
@@ -183,7 +184,7 @@ impl Updater {
             let Milestone { warning, reason, message } = state.announced.insert(event);
             tracing::info!(application = %id, reason, "{message}");
             let kind = if *warning { EventType::Warning } else { EventType::Normal };
-            cluster.event(id, &told.uid, kind, reason, message, Timestamp::now()).await;
+            cluster.event(id, &seen.uid, kind, reason, message, Timestamp::now()).await;
         }
     }
 }

@@ -43,12 +43,13 @@ fn global_failure(scheduler: &Scheduler) -> Option<Failure> {
 
 /// `None` if the Application already shows it.
 fn new_status(seen: &SeenApplication, why: &Failure) -> Option<Status> {
-    let (before, desired) = (seen.application.status.clone().unwrap_or_default(), &seen.desired);
-    if desired.recorded.generation == desired.generation && before.summary.is_some_and(|it| it.message == why.message) {
+    let before = seen.application.status.clone().unwrap_or_default();
+    let recorded = seen.recorded();
+    if recorded.generation == seen.generation() && before.summary.is_some_and(|it| it.message == why.message) {
         return None;
     }
-    let mut status = status::refused(desired.generation, why);
-    let state = if desired.recorded.installed { "Degraded" } else { "Pending" };
+    let mut status = status::refused(seen.generation(), why);
+    let state = if recorded.installed { "Degraded" } else { "Pending" };
     state.clone_into(&mut status.summary.state);
     // Other applications depend on these conditions, and the loop resumes from them.
     let kept = before.conditions.into_iter().filter(|it| matches!(it.kind.as_str(), "Installed" | "UpdateInstalled"));

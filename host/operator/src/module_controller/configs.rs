@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, ModuleConfigSpec};
+use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, Maintenance, ModuleConfigSpec};
 use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
-use barbless_domain::converge::{DesiredState, ModuleId};
-use barbless_domain::event::{Desired, Failure, RefusedRequest};
+use barbless_domain::application::{AnnotationRequests, ApplicationInput};
+use barbless_domain::converge::{ModuleId, ModuleInput};
+use barbless_domain::event::{Failure, RefusedRequest};
 use barbless_domain::package::nearest;
 use barbless_domain::reason::Code;
 use barbless_domain::values::{SETTINGS, effective_settings};
@@ -47,6 +48,18 @@ impl Config {
     }
 }
 
+/// A Module, with the requests in its annotations.
+struct WatchedModule {
+    seen: SeenModule,
+    input: ApplicationInput,
+}
+
+impl WatchedModule {
+    fn of(object: &Value) -> Self {
+        Self { seen: SeenModule::of(object), input: SeenModule::input_of(object) }
+    }
+}
+
 /// A ModuleConfig, with its settings in the latest version of their schema or why they are refused.
 struct Judged {
     config: Config,
@@ -59,10 +72,10 @@ pub(super) async fn follow(
     shared: &Shared,
     (all, modules): (&Modules, &ModuleSet),
     started: &BTreeMap<ModuleId, SeenModule>,
-    changes: mpsc::Sender<Vec<(ModuleId, DesiredState)>>,
+    changes: mpsc::Sender<Vec<(ModuleId, ModuleInput)>>,
 ) {
     let mut configs = Objects::watch(&shared.cluster, MODULE_CONFIG, Config::of);
-    let mut objects = Objects::watch(&shared.cluster, MODULE, SeenModule::of);
+    let mut objects = Objects::watch(&shared.cluster, MODULE, WatchedModule::of);
     let mut dirty: BTreeSet<String> = modules.ids().map(ToString::to_string).collect();
     dirty.extend(configs.changed().await);
     objects.changed().await;
@@ -73,7 +86,8 @@ pub(super) async fn follow(
     loop {
         let (mut changed, mut unreported) = (Vec::new(), Vec::new());
         for name in std::mem::take(&mut dirty) {
-            let seen = objects.by_name.get(&name);
+            let watched = objects.by_name.get(&name);
+            let seen = watched.map(|it| &it.seen);
             match configs.by_name.get(&name).cloned() {
                 None => drop(judged.remove(&name)),
                 Some(config) if judged.get(&name).is_some_and(|it| it.config == config) => {}
@@ -84,18 +98,19 @@ pub(super) async fn follow(
                 }
             }
             let Some((id, first)) = modules.graph.id(&name).and_then(|id| started.get_key_value(&id)) else { continue };
-            let Some(seen) = seen.filter(|it| it.uid == first.uid) else { return };
-            let mut wish = wish(first, seen, judged.get(&name), wishes.get(id));
+            let Some(watched) = watched.filter(|it| it.seen.uid == first.uid) else { return };
+            let mut wish = wish(first, watched, judged.get(&name), wishes.get(id));
             let problem = problems.borrow().get(&name).cloned();
             let place = "spec.version".to_owned();
-            wish.desired.refused.extend(problem.map(|failure| RefusedRequest { place, failure }));
+            wish.input.refused.extend(problem.map(|failure| RefusedRequest { place, failure }));
             if wishes.insert(*id, wish.clone()).as_ref() != Some(&wish) {
                 changed.push((*id, wish));
             }
         }
         // A module that is being purged has no wish, but any input makes the scheduler retry the purge.
-        let unknown = objects.by_name.values().filter(|it| modules.graph.id(&it.name).is_none());
-        let requests: Vec<String> = unknown.map(|it| it.desired.retry.clone()).filter(|it| !it.is_empty()).collect();
+        let unknown = objects.by_name.values().filter(|it| modules.graph.id(&it.seen.name).is_none());
+        let requests = unknown.map(|it| it.input.requests.clone());
+        let requests = Vec::from_iter(requests.filter(|it| *it != AnnotationRequests::default()));
         let retries_purge = std::mem::replace(&mut purge_requests, requests) != purge_requests;
         if (retries_purge || !changed.is_empty()) && changes.send(changed).await.is_err() {
             return;
@@ -152,7 +167,7 @@ async fn judge(
     let written = spec.settings.clone().unwrap_or_else(|| json!({}));
     let (version, settings) = latest_settings(&shared.services.sandbox, package, spec.version, written).await?;
     // Rules that compare say nothing about the settings of another version.
-    let comparable = seen.filter(|it| it.desired.recorded.version.as_ref() == Some(&it.desired.version));
+    let comparable = seen.filter(|it| it.recorded().version.as_deref() == Some(it.version()));
     effective_settings(package, &settings, comparable.and_then(|it| it.applied.as_ref()))
         .map_err(|problems| failure_of(&problems))?;
     Ok((version, settings))
@@ -174,20 +189,29 @@ async fn report(shared: &Shared, name: &str, Judged { config, verdict }: &Judged
 }
 
 /// `first` is the Module as the loop found it, `before` what was wanted until now.
-fn wish(first: &SeenModule, seen: &SeenModule, judged: Option<&Judged>, before: Option<&DesiredState>) -> DesiredState {
-    let Desired { version, recorded, .. } = first.desired.clone();
-    let mut desired = Desired { version, recorded, settings: json!({}), ..seen.desired.clone() };
-    let Some(Judged { config, verdict }) = judged else { return DesiredState { enabled: None, desired } };
-    desired.settings = match verdict {
+fn wish(
+    first: &SeenModule,
+    watched: &WatchedModule,
+    judged: Option<&Judged>,
+    before: Option<&ModuleInput>,
+) -> ModuleInput {
+    let applied = watched.seen.applied.as_ref();
+    let mut input = watched.input.clone();
+    first.version().clone_into(&mut input.spec.package_version);
+    input.observed.recorded = first.recorded().clone();
+    input.spec.settings = None;
+    let Some(Judged { config, verdict }) = judged else { return ModuleInput { enabled: None, input } };
+    input.spec.settings = Some(match verdict {
         Ok((_, settings)) => settings.clone(),
         Err(failure) => {
-            desired.refused.push(RefusedRequest { place: SETTINGS.to_owned(), failure: failure.clone() });
-            let accepted = before.map(|it| &it.desired.settings).filter(|it| !it.is_null());
-            seen.applied.as_ref().map(|applied| accepted.unwrap_or(applied).clone()).unwrap_or_default()
+            input.refused.push(RefusedRequest { place: SETTINGS.to_owned(), failure: failure.clone() });
+            let accepted = before.map(|it| it.input.settings()).filter(|it| !it.is_null());
+            applied.map(|applied| accepted.unwrap_or(applied).clone()).unwrap_or_default()
         }
-    };
+    });
     // What cannot be read switches nothing, and changes no object.
-    desired.maintenance = config.spec.as_ref().is_none_or(|spec| spec.maintenance.is_some());
-    let enabled = config.spec.as_ref().map_or(Some(seen.applied.is_some()), |spec| spec.enabled);
-    DesiredState { enabled, desired }
+    input.spec.maintenance =
+        config.spec.as_ref().map_or(Some(Maintenance::NoResourceReconciliation), |it| it.maintenance);
+    let enabled = config.spec.as_ref().map_or(Some(applied.is_some()), |spec| spec.enabled);
+    ModuleInput { enabled, input }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn stand_by(shared: &Shared, modules: &Modules) {
     loop {
         let set = modules.set();
         let installed = set.graph.iter().filter_map(|(_, module)| {
-            let version = objects.by_name.get(&module.name)?.desired.recorded.provides()?;
+            let version = objects.by_name.get(&module.name)?.recorded().provides()?;
             Some((module.name.clone(), parse_version(version).ok()?))
         });
         shared.fleet.provide(Provided { modules: installed.collect(), ..Provided::default() }, BTreeSet::new());

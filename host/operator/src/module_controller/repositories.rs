@@ -40,7 +40,7 @@ fn last_used(object: &Value) -> Option<LastUsed> {
     let ModuleSpec { version, repository, digest, .. } = ModuleSpec::deserialize(&object["spec"]).ok()?;
     let version = version.parse().ok()?;
     let origin = repository.map(|repository| Origin { repository, version, digest });
-    Some(LastUsed { origin, is_installed: SeenModule::of(object).desired.recorded.has_begun() })
+    Some(LastUsed { origin, is_installed: SeenModule::of(object).recorded().has_begun() })
 }
 
 /// Never ends.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::SeenModule;
-use barbless_domain::converge::{DesiredState, Input, ModuleId};
+use barbless_domain::converge::{Input, ModuleId, ModuleInput};
 use barbless_engine::reconciler::Handle;
 use futures::future::join_all;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -66,7 +66,7 @@ impl Conductor<'_> {
         &mut self,
         updated: &[ModuleId],
         seen: &Seen,
-        wishes: &[(ModuleId, DesiredState)],
+        wishes: &[(ModuleId, ModuleInput)],
     ) {
         if updated.is_empty() {
             return;
@@ -76,10 +76,10 @@ impl Conductor<'_> {
             self.start_loop(*module, &seen[module]);
         }
         let wishes = wishes.iter().filter(|(module, _)| updated.contains(module));
-        let desired = wishes.map(|(module, wish)| (*module, wish.desired.clone())).collect();
+        let inputs = wishes.map(|(module, wish)| (*module, wish.input.clone())).collect();
         let outputs = self.modules.running().as_mut().map(|running| {
             (running.graph, running.loops) = (Arc::clone(&self.set.graph), self.loops.clone());
-            running.scheduler.updated(Arc::clone(&self.set.graph), desired, self.clock.now())
+            running.scheduler.updated(Arc::clone(&self.set.graph), inputs, self.clock.now())
         });
         self.perform(outputs.unwrap_or_default()).await;
     }

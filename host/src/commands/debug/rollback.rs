@@ -121,7 +121,7 @@ async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &s
         let is_only_request = match id.is_module() {
             true => Requests::of(&convert(&object["metadata"]["annotations"])).refused.is_empty(),
             false => {
-                session.cluster.application(id).await.map_err(refusal)?.is_some_and(|it| it.desired.refused.is_empty())
+                session.cluster.application(id).await.map_err(refusal)?.is_some_and(|it| it.input().refused.is_empty())
             }
         };
         if let Some(report) = refused(&status::status(&object), is_only_request) {

@@ -46,12 +46,12 @@ pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String
             ApplicationEvent::Malformed(_) | ApplicationEvent::Deleted { .. } => continue,
         };
         for seen in seen.into_iter().filter(|seen| seen.id == id) {
-            if !seen.desired.deleting
+            if !seen.is_deleting()
                 && let Err(error) = cluster.ensure_finalizer(&id).await
             {
                 tracing::warn!(application = %id, error = error.chain(), "cannot add the finalizer yet");
             }
-            observer.observe(&seen).await;
+            observer.observe(&seen, seen.input()).await;
         }
     }
 }
@@ -78,7 +78,7 @@ fn unserved(event: &ApplicationEvent, id: &ApplicationId, package: &str) -> Vec<
     let others = seen.into_iter().filter(|seen| seen.id != *id).map(|seen| Unserved {
         namespace: seen.id.namespace().to_owned(),
         name: seen.id.name().to_owned(),
-        generation: seen.desired.generation,
+        generation: seen.generation(),
         why: not_served(&seen.id, &seen.application.spec.package_name, id, package),
     });
     let broken = malformed.into_iter().map(|bad| Unserved {

@@ -63,7 +63,8 @@ impl Draft {
         let attachments =
             request.attachments.clone().or(recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all)));
         if let Some((attachments, spec)) = attachments.zip(spec.as_object_mut()) {
-            attachments.write(spec);
+            spec.retain(|key, _| !barbless_domain::attachment::FIELDS.contains(&key.as_str()));
+            spec.extend(attachments.fields);
         }
         // Without an operator, nobody would end the attempt later.
         let timeout = args.timeout.or((reconciler == Reconciler::ThisProcess).then(|| request.timeout()));
@@ -95,7 +96,7 @@ impl Draft {
             object["metadata"]["annotations"] = all_annotations.into();
         }
         let draft = Self { object, annotations };
-        match draft.seen()?.desired.refused.into_iter().find(|it| draft.annotations.contains_key(&it.place)) {
+        match draft.seen()?.input().refused.into_iter().find(|it| draft.annotations.contains_key(&it.place)) {
             Some(refused) => Err(Report::from(refused.failure).at(refused.place).exit(Exit::Usage)),
             None => Ok(draft),
         }

@@ -12,7 +12,6 @@ use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict;
 use barbless_engine::bundle::{Bundles, Folder};
@@ -88,26 +87,26 @@ pub(super) async fn of(
 ) -> Result<Preview, Report> {
     let (Request { args, chart, manifest, .. }, seen) = (request, draft.seen()?);
     let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
-    let cluster = cluster.with_record_source(seen.options().take_over_from.as_deref());
+    let cluster = cluster.with_record_source(seen.input().requests.take_over_from.as_deref());
     let bundles: Arc<dyn Bundles> = Arc::new(Folder::new(&chart.path));
     let mut instance = instance((&seen.id, &manifest.name), Arc::clone(&bundles), &setup.grants, &manifest.permissions);
     instance.auto_grant = setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new);
     instance.is_standalone = setup.is_standalone;
     instance.repositories = Some(args.attachments.repositories(&cluster));
-    let mut input = ApplicationInput { options: seen.options(), desired: seen.desired };
-    let (desired, sources) = (&mut input.desired, seen.application.spec.settings_sources());
-    desired.settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, &desired.settings)).await?;
-    desired.rollback_to = None;
+    let mut input = seen.input().for_preview();
+    let sources = input.spec.settings_sources();
+    let settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, input.settings())).await?;
+    input.spec.settings = Some(settings);
     let planned = PlanRequest {
         id: seen.id,
         package: manifest.name.clone(),
-        version: desired.version.clone(),
+        version: input.version().to_owned(),
         bundles,
-        settings: desired.settings.clone(),
+        settings: input.settings().clone(),
         maintenance: false,
-        take_over: desired.take_over,
-        resource_requests: desired.resource_requests.clone(),
-        rules: conflict::read(&desired.field_conflicts)?,
+        take_over: input.requests.take_over,
+        resource_requests: input.resource_requests(),
+        rules: conflict::read(&input.requests.field_conflicts)?,
         skip_helm_hooks: args.no_hooks,
         show_secrets: false,
         now: reconciler::now(),

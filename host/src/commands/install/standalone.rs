@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::ApplicationStatus;
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::configuration::Trust;
 use barbless_domain::event::Event;
 use barbless_domain::grant::policy::PodSecurity;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::install::{background_hooks, outcome};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
@@ -101,8 +101,7 @@ pub(super) async fn apply(
     let mut instance = preview::instance((&release.id, &manifest.name), bundles, &grants, &preview.permissions);
     instance.skip_helm_hooks = args.no_hooks;
     instance.repositories = Some(args.attachments.repositories(&session.cluster));
-    let seen = draft.seen()?;
-    let input = ApplicationInput { options: seen.options(), desired: seen.desired };
+    let input = draft.seen()?.input();
     Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), preview.secrets)).await?;
     terminal::succeeded(session, request, release).await
 }

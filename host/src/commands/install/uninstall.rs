@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
-use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{HelmHook, HookEvent, data_loss};
@@ -146,22 +145,15 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     };
     let mut application = release::skeleton(release.id.namespace(), &release.name);
     application["metadata"]["generation"] = 1.into();
-    let desired = Desired {
-        generation: 1,
-        version: version.clone(),
-        // Those of the record.
-        settings: Value::Null,
-        deleting: true,
-        skip_delete_hooks: args.no_hooks,
-        // A package that was given has to load.
-        recorded: Recorded {
-            installed: package.is_some(),
-            version: package.as_ref().map(|_| version.clone()),
-            ..Recorded::default()
-        },
-        ..Desired::default()
-    };
-    let input = ApplicationInput { desired, options: release::parse(&application)?.options() };
+    let mut input = release::parse(&application)?.input();
+    input.spec.package_version.clone_from(version);
+    // Those of the record.
+    input.spec.settings = Some(Value::Null);
+    input.requests.skip_delete_hooks = args.no_hooks;
+    input.observed.is_deleting = true;
+    // A package that was given has to load.
+    input.observed.recorded.installed = package.is_some();
+    input.observed.recorded.version = package.as_ref().map(|_| version.clone());
     let mut instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
     instance.repositories = Some(crate::cli::AttachFlags::default().repositories(&session.cluster));
     let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());

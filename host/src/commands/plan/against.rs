@@ -5,7 +5,6 @@ use std::path::Path;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::event::Desired;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
@@ -103,11 +102,18 @@ async fn said(cluster: &Cluster, id: &ApplicationId) -> Result<RunOutput, Report
         Ok(None) | Err(barbless_cluster::Error::KindNotServed { .. }) => return Ok(RunOutput::default()),
         Err(error) => return Err(error.into()),
     };
-    let Desired { settings, maintenance, take_over, resource_requests, field_conflicts, .. } = application.desired;
-    let rules = barbless_domain::release::conflict::read(&field_conflicts)
+    let input = application.input();
+    let rules = barbless_domain::release::conflict::read(&input.requests.field_conflicts)
         .map_err(|failure| Report::from(failure).at(format!("Application {id}")))?;
     let settings_from = application.application.spec.settings_sources();
-    Ok(RunOutput { settings, settings_from, maintenance, take_over, resource_requests, rules })
+    Ok(RunOutput {
+        settings: input.settings().clone(),
+        settings_from,
+        maintenance: input.is_in_maintenance(),
+        take_over: input.requests.take_over,
+        resource_requests: input.resource_requests(),
+        rules,
+    })
 }
 
 /// A development cluster for this plan alone, with what `barbless dev` would put into it.
@@ -133,7 +139,7 @@ async fn development(
     // The cluster is a copy, so this is done for real: what users have set by other means stays, as in `barbless dev`.
     let mut settings = Value::Object(script.settings);
     if !id.is_module() {
-        settings = cluster.create_application(id, package, version, &settings).await?.desired.settings;
+        settings = cluster.create_application(id, package, version, &settings).await?.input().settings().clone();
     }
     let said = RunOutput { settings, ..said };
     Ok(TargetCluster { client, words, said, devcluster: Some(devcluster), _copy: copy })

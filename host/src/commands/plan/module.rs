@@ -44,10 +44,11 @@ pub(super) async fn prepare(
     let cluster = Cluster::new(barbless_cluster::harmless(target.client.clone()));
     let package = Package::load(read_package(&args.package)?).map_err(|problems| failure_of(&problems))?;
     let global = read(&cluster, MODULE, ApplicationId::GLOBAL).await?.map(|it| SeenModule::of(&it));
-    let own = read(&cluster, MODULE, id.name()).await?.map(|it| SeenModule::of(&it));
+    let own = read(&cluster, MODULE, id.name()).await?;
     let said = &mut target.said;
-    if let Some(SeenModule { desired, .. }) = &own {
-        (said.take_over, said.rules) = (desired.take_over, conflict::read(&desired.field_conflicts)?);
+    if let Some(requests) = own.as_ref().map(|it| SeenModule::input_of(it).requests) {
+        said.take_over = requests.take_over;
+        said.rules = conflict::read(&requests.field_conflicts)?;
     }
     if let Some(config) = read(&cluster, MODULE_CONFIG, id.name()).await? {
         let at = |report: Report| report.at(format!("ModuleConfig {}", id.name()));
@@ -89,7 +90,7 @@ pub(super) async fn prepare(
     if package.source.iter().any(|(path, _)| path.starts_with("crds/")) {
         local.notes.push("the CRDs in crds/ are applied first; the plan does not compare them".to_owned());
     }
-    let namespace = own.or(global).map(|it| it.namespace);
+    let namespace = own.as_ref().map(SeenModule::of).or(global).map(|it| it.namespace);
     let id = local_package::identity_of(&package.manifest, Some(namespace.as_deref().unwrap_or(id.namespace())), None)?;
     Ok((id, local))
 }

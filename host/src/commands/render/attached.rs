@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
 use barbless_domain::attachment::AttachmentSpec;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
@@ -63,7 +62,7 @@ async fn objects(
     (spec["packageName"], spec["packageVersion"]) = (manifest.name.into(), manifest.version.to_string().into());
     spec["settings"] = args.value_flags().read_for(&args.package)?;
     spec["release"]["skipSchemaValidation"] = args.skip_schema_validation.into();
-    spec.as_object_mut().into_iter().for_each(|spec| attachments.write(spec));
+    spec.as_object_mut().into_iter().for_each(|spec| spec.extend(attachments.fields.clone()));
     let seen = parse(&application)?;
     Cluster::new(client.clone()).ensure_namespace(&args.namespace).await?;
     let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
@@ -77,7 +76,7 @@ async fn objects(
     let (_platform, facts) =
         watch::channel(LocalPlatform::of_package(&args.package, platform, KUBERNETES_VERSION)?.platform);
     let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "render", facts);
-    let input = ApplicationInput { options: seen.options(), desired: seen.desired };
+    let input = seen.input();
     let run = Box::pin(dry_run(services, instance, input)).await;
     for mut note in run.waiting() {
         redactor.redact(&mut note);

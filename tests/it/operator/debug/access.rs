@@ -117,7 +117,7 @@ impl InspectApiFixture {
         let shared = Arc::clone(operator.shared());
         tokio::spawn(operator.run(std::future::pending()));
         eventually("both applications", async || {
-            let known = shared.fleet.handles().iter().filter(|(_, it)| it.state().desired().is_some()).count();
+            let known = shared.fleet.handles().iter().filter(|(_, it)| it.state().input().is_some()).count();
             (known == 2).then_some(()).ok_or_else(String::new)
         })
         .await;

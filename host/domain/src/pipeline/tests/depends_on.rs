@@ -9,7 +9,7 @@ use crate::status::Activity;
 fn tell(world: &mut World, desired: &Desired, state: DependencyState) -> Vec<String> {
     let mut input = ApplicationInput::from(desired.clone());
     let target = ApplicationRef { namespace: "demo".to_owned(), name: "db".to_owned() };
-    input.options.dependencies = vec![DependencyStatus { target, state }];
+    input.observed.dependencies = vec![DependencyStatus { target, state }];
     world.send(Event::Input(Box::new(input)));
     while world.answer() {}
     world.take_log()

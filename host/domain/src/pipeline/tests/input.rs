@@ -1,13 +1,13 @@
-//! Decisions that follow from the options of the input: retention, drift correction and used approvals.
+//! Decisions that follow from the fields that release 0.1.0 lacked: retention, drift correction and used approvals.
 
 use super::*;
 use crate::approval::{DeletionRequest, PendingDecision};
 use crate::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use crate::identity::ObjectRef;
 
-fn input(desired: Desired, change: impl FnOnce(&mut ApplicationOptions)) -> Event {
+fn input(desired: Desired, change: impl FnOnce(&mut ApplicationInput)) -> Event {
     let mut input = ApplicationInput::from(desired);
-    change(&mut input.options);
+    change(&mut input);
     Event::Input(Box::new(input))
 }
 
@@ -24,14 +24,14 @@ fn reply(world: &mut World, answer: Answer) {
 fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
     for retention in [Retention::DeletionPolicy, Retention::Cascade, Retention::DefinitionDeleted] {
         let mut world = installed();
-        world.send(input(Desired { deleting: true, ..desired("1.0.0") }, |it| it.retention = Some(retention)));
+        world.send(input(Desired { deleting: true, ..desired("1.0.0") }, |it| it.observed.retention = Some(retention)));
         assert!(!world.app.is_removal_explicit());
         world.settle();
         assert_eq!(world.take_log(), ["warn ReleaseKept", "persist Finalize", "RemoveFinalizer"]);
     }
     let mut world = World::new();
     let begun = Desired { deleting: true, deletion_step: Some(DeletionStep::Uninstall), ..desired("1.0.0") };
-    world.send(input(begun, |it| it.retention = Some(Retention::DefinitionDeleted)));
+    world.send(input(begun, |it| it.observed.retention = Some(Retention::DefinitionDeleted)));
     world.settle();
     assert!(world.take_log().contains(&"Uninstall".to_owned()));
 }
@@ -39,7 +39,7 @@ fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
 fn correcting() -> World {
     let mut world = World::new();
     world.send(input(desired("1.0.0"), |it| {
-        *it = ApplicationOptions::of(&BTreeMap::new(), &json!({"mode": "Correct"}))
+        it.spec.drift_detection = serde_json::from_value(json!({"mode": "Correct"})).unwrap();
     }));
     world.settle();
     world.take_log();
@@ -71,8 +71,8 @@ fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     find_edit(&mut world);
     assert_eq!(world.take_log(), ["CheckDrift"]);
 
-    let options = ApplicationOptions::clone(&world.app.options);
-    world.send(input(Desired { retry: "1".into(), ..desired("1.0.0") }, |it| *it = options));
+    let spec = world.app.input().unwrap().spec.clone();
+    world.send(input(Desired { retry: "1".into(), ..desired("1.0.0") }, |it| it.spec = spec));
     world.settle();
     world.take_log();
     find_edit(&mut world);
@@ -108,7 +108,9 @@ fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_rem
     assert!(request.accept(&pending.id).is_some());
 
     world.take_log();
-    world.send(input(Desired { retry: "approved".into(), ..changed }, |it| it.deletion_approval = Some(pending.id)));
+    world.send(input(Desired { retry: "approved".into(), ..changed }, |it| {
+        it.requests.deletion_approval = Some(pending.id)
+    }));
     world.settle();
     assert!(world.take_log().ends_with(&["Apply", "ClearApproval", "afterHelm a"].map(String::from)));
     assert_eq!(world.app.pending_deletion(), None);
@@ -125,4 +127,24 @@ fn a_forbidden_delete_hook_is_skipped_only_in_a_terminating_namespace() {
     world.send(Event::NamespaceTerminating);
     world.fail("Forbidden");
     assert_eq!(world.take_log(), ["beforeDeleteHelm c", "warn NamespaceTerminating", "persist Uninstall"]);
+}
+
+#[test]
+fn new_outputs_are_written_even_if_the_conditions_stay_the_same() {
+    use crate::application::status::StatusHistory;
+
+    let published = |host: &str| {
+        let outputs = BTreeMap::from([("host".to_owned(), host.to_owned())]);
+        Event::Published(Box::new(Publication { outputs, ..Publication::default() }))
+    };
+    let writes = |app: App, event: Event| {
+        let (app, before_the_answer) = step(app, event, Time(0));
+        assert_eq!(before_the_answer, []);
+        let (app, effects) = step(app, Event::Edited(Vec::new()), Time(0));
+        (app, effects.iter().filter(|it| matches!(it, Effect::WriteStatus(_))).count())
+    };
+    let (app, first) = writes(installed().app, published("db"));
+    let (app, repeated) = writes(app, published("db"));
+    assert_eq!((first, repeated), (1, 0));
+    assert_eq!(app.application_status(&app.status(), StatusHistory::default()).outputs["host"], "db");
 }

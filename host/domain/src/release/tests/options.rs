@@ -42,7 +42,7 @@ fn without_waiting_only_crds_hooks_and_declared_dependencies_are_awaited() {
         ),
         annotated(object("batch/v1", "Job", "migrate"), json!({"helm.sh/hook": "post-install"})),
     ];
-    let options = PlanOptions::of(&ReleaseSpec::of(&json!({"wait": false})));
+    let options = PlanOptions::of(&ReleaseSpec { skips_waiting: true, ..ReleaseSpec::default() });
     let plan = planned(options, objects, Vec::new(), &[item("v1", "ConfigMap", "old", false)]);
     let needed: BTreeSet<StepId> = plan.steps.iter().flat_map(|it| it.after.clone()).collect();
     let waits = plan.steps.iter().filter(|it| {
@@ -62,7 +62,7 @@ fn other_objects_of_crds_follow_the_crds_and_are_only_created() {
     ];
     let plan = planned(PlanOptions::default(), Vec::new(), crds, &[]);
     assert_eq!(shown(&plan), ["define mysteries.example.org", "define mysteries.example.org?", "define m"]);
-    let policies = Vec::from_iter(plan.definitions.iter().map(|it| CrdPolicy::of(&it.object)));
+    let policies = Vec::from_iter(plan.definitions.iter().map(|it| crate::release::spec::crd_policy(&it.object)));
     assert_eq!(policies, [None, Some(CrdPolicy::Create)]);
     assert!(plan.inventory().is_empty());
 }
@@ -114,7 +114,8 @@ fn null_entries_of_maps_keep_their_keys() {
 fn a_timeout_out_of_range_is_ignored_with_a_warning() {
     for (timeout, seconds) in [("1m30s", Some(90)), ("0s", None), ("99999999h", None)] {
         let release = json!({"timeout": timeout});
-        assert_eq!(ReleaseSpec::of(&release).timeout.map(|it| it.as_secs()), seconds);
+        let release: barbless_api::crd::ReleaseSettings = serde_json::from_value(release).unwrap();
+        assert_eq!(ReleaseSpec::from(&release).timeout.map(|it| it.as_secs()), seconds);
         assert_eq!(ReleaseSpec::refusal(&release).is_some(), seconds.is_none());
     }
 }

@@ -1,9 +1,9 @@
 //! Turns what a bare chart lacks into a request that an administrator can approve.
 
+use barbless_domain::application::Intent;
 use barbless_domain::approval::PendingSubject;
 use barbless_domain::event::Answer;
 use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::input::Intent;
 use barbless_domain::reason::{Code, ExitClass};
 
 use super::Parts;
@@ -16,7 +16,7 @@ use crate::reconciler::gate::approvals;
 pub(super) async fn complete(parts: &Parts, intent: &Intent, answer: Answer) -> Answer {
     let lacks_permissions = match &answer {
         Answer::NeedsApproval(pending) => {
-            matches!(&pending.subject, PendingSubject::Permissions(it) if it.version == intent.desired.version && it.attachments.is_empty())
+            matches!(&pending.subject, PendingSubject::Permissions(it) if it.version == intent.input.version() && it.attachments.is_empty())
         }
         Answer::Failed(failure) => ExitClass::of(&failure.reason) == ExitClass::Denied,
         _ => false,
@@ -31,7 +31,7 @@ pub(super) async fn complete(parts: &Parts, intent: &Intent, answer: Answer) -> 
 async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
     let env = &parts.env;
     let (repository, approvals) = approvals::approvals(&env.instance).await.ok()??;
-    let source = env.instance.bundles.fetch(&intent.desired.version).await.ok()?;
+    let source = env.instance.bundles.fetch(intent.input.version()).await.ok()?;
     // Hooks never run before their approval.
     if !source.is_bare_chart() || source.has_components() {
         return None;

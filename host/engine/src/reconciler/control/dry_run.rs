@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::effect::Effect;
@@ -13,7 +14,6 @@ use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::pipeline::{App, Order, Turn};
 use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
@@ -97,7 +97,7 @@ pub(super) struct DryRunLoop {
 impl DryRunLoop {
     pub(super) fn new(services: Arc<Services>, mut instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
         // With an invalid name, the render fails.
-        if let Ok(id) = instance.id.with_release(input.options.release.name.as_deref()) {
+        if let Ok(id) = instance.id.with_release(input.release().name.as_deref()) {
             instance.id = id;
         }
         let ((_, state), moment) = (State::new(App::new(instance.id.clone())), instance.now());
@@ -210,7 +210,7 @@ impl DryRunPerformer {
                 env.instance.auto_grant.iter().for_each(|it| it.findings().granted.clear());
                 Box::pin(crds::ensure(release, true)).await?;
                 if goal == Goal::Survey {
-                    Box::pin(load::load(packages, &intent, &intent.desired.version)).await?;
+                    Box::pin(load::load(packages, &intent, intent.input.version())).await?;
                     load::adopt(packages, &intent)?;
                 }
                 Answer::Done

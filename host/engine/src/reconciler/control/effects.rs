@@ -4,10 +4,10 @@ use std::convert::identity;
 use std::future::ready;
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::Answer;
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::input::Intent;
 use barbless_domain::pipeline::DeletionStep;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
@@ -98,7 +98,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         Effect::PersistDeletion { step, .. } => Box::pin(persist_deletion(parts, step).map(done)),
         Effect::PersistSuspension { step, .. } => Box::pin(async move {
-            let skips_hooks = env.id.is_module() && intent.desired.skip_delete_hooks;
+            let skips_hooks = env.id.is_module() && intent.input.requests.skip_delete_hooks;
             if step == Some(DeletionStep::BeforeHooks)
                 && let Err(answer) = Box::pin(removal::check_data_loss(env, intent, skips_hooks)).await
             {

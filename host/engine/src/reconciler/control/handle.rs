@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::Bytes;
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Event};
-use barbless_domain::input::Intent;
 use barbless_domain::pipeline::App;
 use barbless_domain::webhook::registration::Route;
 use barbless_domain::webhook::response::Response;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::approval::PendingDeletion;
-use barbless_domain::event::{Desired, Failure};
+use barbless_domain::event::Failure;
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
 use barbless_domain::pipeline::inspect::QueueView;
@@ -82,14 +82,17 @@ impl Inspection {
     /// Renders with the current values, by the code that an apply uses. Nothing is written and no hook runs.
     pub async fn render(&mut self) -> Result<(), Failure> {
         let configured = self.package.is_some() && self.parts.packages.data().values.is_some();
-        let Some(desired) = self.app.desired().filter(|_| configured) else {
+        let Some(input) = self.app.input().filter(|_| configured) else {
             return Err(Code::NotConfigured
                 .failure("the package is not loaded, or has no valid settings yet")
                 .hint(format!("barbless why {}", spelled(self.namespace(), self.app.id().name()))));
         };
         let intent = self.app.intent();
-        self.plan =
-            Some(Box::pin(planned(&self.parts.release, &intent, desired.maintenance, desired.take_over)).await?.plan);
+        self.plan = Some(
+            Box::pin(planned(&self.parts.release, &intent, input.is_in_maintenance(), input.requests.take_over))
+                .await?
+                .plan,
+        );
         Ok(())
     }
 
@@ -123,7 +126,7 @@ impl Inspection {
                 }
             }
         }
-        let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.desired().map(|it| &it.settings));
+        let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.input().map(|it| it.settings()));
         Secrets::of(objects.into_iter().chain(&filtered), documents)
             .with(runs.iter().flat_map(|run| &run.told))
             .union(&self.parts.env.instance.redactor.secrets())
@@ -247,7 +250,7 @@ impl Inspection {
     /// Everything but snapshots, manifests and runs.
     pub fn dump(&self, secrets: &Secrets) -> Dump {
         let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
-        let desired = self.app.desired().map(|it| Desired { settings: masked(&it.settings), ..it.clone() });
+        let desired = self.app.input().map(|it| it.to_dump(masked(it.settings())));
         let package = self.package.as_ref().map(|loaded| {
             let hooks = loaded.all_hooks().map(|(owner, hook)| HookState {
                 component: hook.component.clone(),

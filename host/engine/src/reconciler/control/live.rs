@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use barbless_domain::application::Intent;
 use barbless_domain::effect::Effect;
-use barbless_domain::event::{Answer, Desired, Event, Failure};
+use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::Trigger;
-use barbless_domain::input::{ApplicationInput, Intent};
 use barbless_domain::pipeline::App;
 use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
@@ -20,18 +20,15 @@ use tracing::Instrument as _;
 use super::effects::{act, words};
 use super::spans::Spans;
 use super::status::{package_conditions, write_statuses};
-use super::{Parts, Performer, derived_request, run_loop};
+use super::{Parts, Performer, derived_request, partial_input, run_loop};
 use crate::progress::Notice;
 use crate::reconciler::environment::clock::{LoopClock, elapsed_ms};
+use crate::reconciler::environment::locked;
 use crate::reconciler::environment::stop::Stop;
-use crate::reconciler::environment::{Environment, locked};
 use crate::reconciler::health;
 use crate::reconciler::package::Packages;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::state::{Changes, State};
-
-/// Pause after the object of an application could not be read.
-const INPUT_RETRY: Duration = Duration::from_secs(1);
 
 pub(super) struct LivePerformer {
     parts: Arc<Parts>,
@@ -161,16 +158,17 @@ impl Performer for LivePerformer {
         {
             event = Event::Tick;
         }
-        if let Event::Observed(desired) = event {
-            let input = self.stop.run_until_cancelled(Box::pin(complete_input(&self.parts.env, desired))).await?;
+        if let Some(partial) = partial_input::of(&event) {
+            let input =
+                self.stop.run_until_cancelled(Box::pin(partial_input::complete(&self.parts.env, partial))).await?;
             event = Event::Input(Box::new(input));
         }
         // No status of this process may take back the step of a deletion that an earlier one began.
         if let Event::Input(input) = &event
-            && input.desired.deleting
-            && state.read(|app| app.desired().is_none())
+            && input.observed.is_deleting
+            && state.read(|app| app.input().is_none())
         {
-            *self.parts.deletion_step.lock().await = input.desired.deletion_step;
+            *self.parts.deletion_step.lock().await = input.observed.deletion_step;
         }
         // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
         if !follows || event == Event::Paused(true) || !self.platform.borrow().has_changed() {
@@ -198,23 +196,6 @@ impl Performer for LivePerformer {
     fn perform(&mut self, effects: Vec<Effect>, state: &Changes) {
         state.read(|app| self.spans.after(app));
         effects.into_iter().for_each(|effect| self.start(effect, state));
-    }
-}
-
-/// Adds to [`Event::Observed`] the options that it has no fields for. Each of them changes [`Desired::retry`] or matters only
-/// in a deletion. It waits for the API server: acting without them could repeat a rotation or delete a kept release.
-async fn complete_input(env: &Environment, desired: Desired) -> ApplicationInput {
-    if desired.retry.is_empty() && !desired.deleting {
-        return desired.into();
-    }
-    loop {
-        match env.cluster.live_input(&env.id).await {
-            Ok(live) => return ApplicationInput { desired, ..live },
-            Err(error) => {
-                tracing::warn!(application = %env.id, error = error.chain(), "cannot read its annotations yet")
-            }
-        }
-        tokio::time::sleep(INPUT_RETRY).await;
     }
 }
 

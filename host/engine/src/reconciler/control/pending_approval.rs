@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Foreseen, PlannedChange, Role, harmless};
+use barbless_domain::application::{ApplicationInput, Intent};
 use barbless_domain::attachment::policy::{AttachmentRequest, references};
-use barbless_domain::event::{Desired, Failure, Recorded};
+use barbless_domain::event::Failure;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
-use barbless_domain::input::{ApplicationInput, ApplicationOptions, Intent};
 use barbless_domain::reason::Code;
 use serde_json::Value;
 
@@ -44,8 +44,7 @@ impl Trial {
         let cluster = Cluster::new(harmless(cluster.client().clone()));
         let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
         let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
-        let desired = Desired { rollback_to: None, recorded: Recorded::default(), ..Desired::clone(&intent.desired) };
-        let input = ApplicationInput { desired, options: ApplicationOptions::clone(&intent.options) };
+        let input = ApplicationInput::clone(&intent.input).for_preview();
         Some(Self { services, instance, input })
     }
 }
@@ -100,10 +99,10 @@ impl Handle {
         let (parts, app) = (self.parts.upgrade().ok_or_else(nothing)?, self.state());
         let Instance { id, bundles, approval_source, .. } = &parts.env.instance;
         let pending = app.pending_permissions().cloned();
-        let (Some(pending), Some(desired), Some(source)) = (pending, app.desired(), approval_source) else {
+        let (Some(pending), Some(input), Some(source)) = (pending, app.input(), approval_source) else {
             return Err(nothing());
         };
-        if desired.deleting {
+        if input.observed.is_deleting {
             return Err(Code::Deleting.failure("it is being deleted; an approval lets its delete hooks run"));
         }
         if app.status().summary.state != AWAITING_APPROVAL {
@@ -130,7 +129,7 @@ impl Handle {
         assumed.attachments.clone_from(&pending.attachments);
         let Trial { services, instance, input } = Trial::new(&parts, &app.intent(), &assumed).ok_or_else(nothing)?;
         let cluster = services.cluster.with_record_source(records::source(&parts.env, &app.intent()));
-        let take_over = desired.take_over;
+        let take_over = input.requests.take_over;
         let mut run = Box::pin(dry_run(services, instance, input)).await;
         let foreseen = match &run.planned {
             Some(planned) => {

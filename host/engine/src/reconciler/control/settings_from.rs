@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::depends_on::DependencyStatus;
-use barbless_domain::event::{Desired, Event, Failure, RefusedRequest};
-use barbless_domain::input::{ApplicationInput, ApplicationOptions};
+use barbless_domain::event::{Event, Failure, RefusedRequest};
 use barbless_domain::reason::Code;
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
 use barbless_domain::values::{SETTINGS, digest};
@@ -79,8 +79,8 @@ async fn scripts_digest(env: &Environment, attachments: &AttachmentSpec) -> Opti
 /// Sends an Application's desired state to its loop, and again when a source changes.
 pub struct SpecObserver {
     handle: Handle,
-    desired: Desired,
-    options: ApplicationOptions,
+    /// With the settings of `spec.settings` alone.
+    input: ApplicationInput,
     /// Set while it is unknown whether the deletion of this object keeps its release.
     undecided: Option<SeenApplication>,
     /// The last warning about that.
@@ -94,29 +94,37 @@ pub struct SpecObserver {
 
 impl SpecObserver {
     pub fn new(handle: Handle) -> Self {
-        let (desired, options, undecided, reported, sources, merged, changes, retry_at) = Default::default();
-        Self { handle, desired, options, undecided, reported, sources, merged, changes, retry_at }
+        Self {
+            handle,
+            input: ApplicationInput::default(),
+            undecided: None,
+            reported: None,
+            sources: Vec::new(),
+            merged: None,
+            changes: SelectAll::new(),
+            retry_at: None,
+        }
     }
 
-    pub async fn observe(&mut self, seen: &SeenApplication) {
-        let (mut desired, mut sources) = (seen.desired.clone(), seen.application.spec.settings_sources());
+    /// Sends `input`, which is that of `seen` with the version that was selected for it.
+    pub async fn observe(&mut self, seen: &SeenApplication, mut input: ApplicationInput) {
+        let previous = &mut self.input;
+        let mut sources = input.spec.settings_sources();
         // The sources may be gone, and admission no longer checks who names them. The release record has the settings.
-        if desired.deleting && !std::mem::take(&mut sources).is_empty() {
-            desired.settings = Value::Null;
+        if input.observed.is_deleting && !std::mem::take(&mut sources).is_empty() {
+            input.spec.settings = Some(Value::Null);
         }
-        if desired.generation != self.desired.generation {
+        if input.observed.generation != previous.observed.generation {
             self.merged = None;
         }
-        if desired.deleting && (!self.desired.deleting || self.undecided.is_some()) {
+        if input.observed.is_deleting && (!previous.observed.is_deleting || self.undecided.is_some()) {
             self.undecided = Some(seen.clone());
         }
-        let dependencies = std::mem::take(&mut self.options.dependencies);
-        let previous = std::mem::replace(&mut self.options, seen.options()).attachments;
-        self.options.dependencies = dependencies;
-        let scripts = self.options.attachments.script_sources();
-        let has_other_scripts = scripts != previous.script_sources();
+        input.observed.dependencies = std::mem::take(&mut previous.observed.dependencies);
+        let scripts = input.attachments().script_sources();
+        let has_other_scripts = scripts != previous.attachments().script_sources();
         if !has_other_scripts {
-            self.options.attachments.scripts_digest = previous.scripts_digest;
+            input.observed.scripts_digest = std::mem::take(&mut previous.observed.scripts_digest);
         }
         if (sources != self.sources || has_other_scripts)
             && let Some(parts) = self.handle.parts.upgrade()
@@ -128,13 +136,14 @@ impl SpecObserver {
                 .map(|it| WatchSpec { names: vec![it.name], ..WatchSpec::all(it.gvk, Some(it.namespace)) });
             self.changes = specs.map(|spec| parts.env.cluster.watch(spec).map(drop).boxed()).collect();
         }
-        (self.desired, self.sources) = (desired, sources);
+        self.input = input;
+        self.sources = sources;
         self.refresh().await;
     }
 
     /// Sets the state of `spec.dependsOn` for the next input. Returns whether it has changed.
     pub fn set_dependencies(&mut self, dependencies: Vec<DependencyStatus>) -> bool {
-        std::mem::replace(&mut self.options.dependencies, dependencies) != self.options.dependencies
+        std::mem::replace(&mut self.input.observed.dependencies, dependencies) != self.input.observed.dependencies
     }
 
     /// Waits until [`Self::refresh`] is due. Cancel safe.
@@ -151,7 +160,10 @@ impl SpecObserver {
         let Some(parts) = self.handle.parts.upgrade() else { return };
         if let Some(seen) = &self.undecided {
             match Box::pin(parts.env.cluster.retention(seen)).await {
-                Ok(retention) => (self.options.retention, self.undecided) = (retention, None),
+                Ok(retention) => {
+                    self.input.observed.retention = retention;
+                    self.undecided = None;
+                }
                 Err(error) => {
                     let message = format!(
                         "the deletion waits because it is unknown whether it keeps the release: {}; if that lasts, set \
@@ -166,8 +178,8 @@ impl SpecObserver {
                 }
             }
         }
-        let mut desired = self.desired.clone();
-        match Box::pin(resolve_settings(&parts.env.cluster, &parts.env.instance, &self.sources, &desired.settings))
+        let mut refused = None;
+        match Box::pin(resolve_settings(&parts.env.cluster, &parts.env.instance, &self.sources, self.input.settings()))
             .await
         {
             Ok(settings) => self.merged = Some(settings),
@@ -175,15 +187,17 @@ impl SpecObserver {
                 self.retry_at = (failure.reason == UNREADABLE).then(|| Instant::now() + RETRY);
                 if failure.retry_after_ms.is_none() || self.merged.is_none() {
                     self.merged = None;
-                    desired.refused.push(RefusedRequest { place: SETTINGS.to_owned(), failure });
+                    refused = Some(RefusedRequest { place: SETTINGS.to_owned(), failure });
                 }
             }
         }
-        desired.settings = self.merged.clone().unwrap_or_default();
-        match Box::pin(scripts_digest(&parts.env, &self.options.attachments)).await {
-            Some(digest) => self.options.attachments.scripts_digest = digest,
+        match Box::pin(scripts_digest(&parts.env, &self.input.attachments())).await {
+            Some(digest) => self.input.observed.scripts_digest = digest,
             None => self.retry_at = Some(Instant::now() + RETRY),
         }
-        self.handle.send(Event::Input(Box::new(ApplicationInput { desired, options: self.options.clone() }))).await;
+        let mut input = self.input.clone();
+        input.spec.settings = Some(self.merged.clone().unwrap_or_default());
+        input.refused.extend(refused);
+        self.handle.send(Event::Input(Box::new(input))).await;
     }
 }

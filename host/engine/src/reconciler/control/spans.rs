@@ -78,7 +78,7 @@ impl Spans {
     fn begin(&mut self, app: &App) {
         let cause = app.last_cause().as_str();
         let span = tracing::info_span!(target: SPANS, parent: None, "application.reconcile", application = %self.application,
-            cause, version = app.desired().map(|it| it.version.as_str()), result = Empty, otel.status_code = Empty,
+            cause, version = app.input().map(|it| it.version()), result = Empty, otel.status_code = Empty,
             "error.type" = Empty);
         let (begun, counted) = (Instant::now(), self.metrics.process().reconciling());
         self.current =

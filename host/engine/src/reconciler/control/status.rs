@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::EventType;
-use barbless_cluster::crd::{BlockedBy, PendingApproval, Url};
+use barbless_cluster::{ApplicationStatus, EventType};
+use barbless_domain::application::status::StatusHistory;
 use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
@@ -15,7 +15,6 @@ use tokio::sync::watch;
 
 use super::Parts;
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::redaction::Redactor;
 use crate::state::State;
 
 /// First and longest pause after a status could not be written.
@@ -26,22 +25,13 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
     let mut pause = PAUSE.0;
     let mut announced = None;
     let mut written: Option<(Status, tokio::time::Instant)> = None;
-    let mut outputs = parts.release.outputs.subscribe();
-    loop {
-        tokio::select! {
-            biased;
-            changed = statuses.changed() => if changed.is_err() { return },
-            Ok(()) = outputs.changed() => {}
-        }
+    while statuses.changed().await.is_ok() {
         loop {
             let last = written.as_ref().map(|(status, at)| (status, *at + TRACKING_INTERVAL));
             let Some(status) = newest(&mut statuses, last).await else { break };
             // A step that was written down is never taken back by an older status.
             let step = parts.deletion_step.lock().await;
-            let mut shown = shown(&parts, &state, &status);
-            if let Some(step) = *step {
-                shown.deletion_step = Some(step.as_str().to_owned());
-            }
+            let shown = whole_status(&parts, &state, &status, *step);
             match Box::pin(parts.env.cluster.write_status(&parts.env.id, shown, Timestamp::now())).await {
                 Ok(_) => {
                     drop(step);
@@ -100,45 +90,18 @@ pub(super) fn package_conditions(parts: &Parts) -> Vec<StatusCondition> {
     conditions
 }
 
-fn shown(parts: &Parts, state: &State, status: &Status) -> barbless_cluster::ApplicationStatus {
-    let mut shown = barbless_cluster::ApplicationStatus::from(status);
-    state.read(|app| {
-        shown.blocked_by = app.blocked_by().map(|it| BlockedBy {
-            hook: it.hook,
-            binding: it.binding,
-            dependency: it.dependency,
-            module: it.module,
-            rollback: it.rollback,
-        });
-        shown.pending_deletion = app.pending_deletion().map(Into::into);
-        shown.pending_approval = app.pending_permissions().cloned().map(|it| PendingApproval {
-            id: it.id,
-            version: it.version,
-            permissions: it.permissions,
-            attachments: it.attachments,
-        });
-    });
-    if let Some((settings, endpoints)) =
-        parts.release.cache().published.clone().filter(|_| status.current_version.is_some())
-    {
-        let secrets = parts.env.instance.redactor.secrets();
-        shown.last_applied_configuration = secrets.mask_settings(None, Some(&settings)).1;
-        let outputs = parts.release.outputs.borrow().clone();
-        shown.outputs = outputs.iter().map(|(name, text)| (secrets.mask_text(name), secrets.mask_text(text))).collect();
-        // Only by secret settings: many charts also put their public URL into a Secret.
-        let of_settings = Redactor::default();
-        of_settings.add_paths(parts.env.instance.redactor.paths());
-        of_settings.add_settings(&settings, None);
-        let masked = |text: &str| of_settings.secrets().mask_text(text);
-        shown.urls = endpoints
-            .into_iter()
-            .map(|it| Url { url: masked(&it.url), description: masked(&it.description) })
-            .collect();
-    }
-    // They go along with other news: a hook that runs every second must not cost a write every second.
+/// The whole status for these conditions, redacted.
+fn whole_status(
+    parts: &Parts,
+    state: &State,
+    conditions: &Status,
+    deletion_step: Option<DeletionStep>,
+) -> ApplicationStatus {
     let runs = parts.env.services.runs.summaries(&parts.env.id.to_string(), RECENT_RUNS, |it| !it.is_of_webhook());
-    shown.recent_runs = runs.iter().map(|run| run.as_ref().into()).collect();
-    shown
+    let history = StatusHistory { recent_runs: runs.iter().map(|run| run.as_ref().into()).collect(), deletion_step };
+    let mut status = state.read(|app| app.application_status(conditions, history));
+    parts.env.instance.redactor.redact_status(&mut status);
+    status
 }
 
 /// Writes the Event of a status, unless it is the one that was written last.

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::{Desired, Event, Failure};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::{Event, Failure};
 use barbless_domain::hook::Stage;
 use barbless_domain::pipeline::Order;
 use barbless_domain::values::orphan_kinds;
-use serde_json::Value;
 
 use super::dry_run::{DryRunLoop, Goal, hooks_at};
 use crate::reconciler::environment::auto_grant::Findings;
@@ -19,17 +19,15 @@ use crate::reconciler::environment::services::Services;
 pub async fn survey(
     services: Arc<Services>,
     instance: Instance,
-    version: &str,
-    settings: Value,
+    input: ApplicationInput,
 ) -> (Findings, Result<(), Failure>) {
-    let desired = Desired { version: version.to_owned(), settings, ..Desired::default() };
-    let mut run = DryRunLoop::new(services, instance, desired.clone().into(), Goal::Survey);
-    let result = Box::pin(exercise(&mut run, desired)).await;
+    let mut run = DryRunLoop::new(services, instance, input.clone(), Goal::Survey);
+    let result = Box::pin(exercise(&mut run, input)).await;
     let findings = run.performer.parts.env.instance.auto_grant.as_ref().map(|it| std::mem::take(&mut *it.findings()));
     (findings.unwrap_or_default(), result)
 }
 
-async fn exercise(run: &mut DryRunLoop, desired: Desired) -> Result<(), Failure> {
+async fn exercise(run: &mut DryRunLoop, mut input: ApplicationInput) -> Result<(), Failure> {
     let parts = Arc::clone(&run.performer.parts);
     if parts.env.id.is_module() {
         run.proceed(Order::EnsureCrds).await?;
@@ -48,7 +46,8 @@ async fn exercise(run: &mut DryRunLoop, desired: Desired) -> Result<(), Failure>
     if parts.env.id.is_module() {
         return run.proceed(Order::Delete).await;
     }
-    run.feed(Event::Input(Box::new(Desired { deleting: true, ..desired }.into()))).await
+    input.observed.is_deleting = true;
+    run.feed(Event::Input(Box::new(input))).await
 }
 
 async fn run_global_hooks(run: &mut DryRunLoop, stage: Stage) -> Result<(), Failure> {

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::{Desired, Failure};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT};
 use barbless_domain::identity::Gvk;
@@ -55,7 +56,7 @@ impl HookTestRunner {
     /// # Errors
     /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
     pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
-        let input = Desired { version: version.to_owned(), ..Desired::default() }.into();
+        let input = ApplicationInput::of_version(version, Value::Null);
         let mut run = DryRunLoop::new(services, instance, input, Goal::Load);
         // The CRDs of a module say which of its kinds are cluster-scoped.
         run.proceed(Order::EnsureCrds).await?;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Record};
+use barbless_domain::application::Intent;
 use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, Resolved, ScriptSource};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::Stage;
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
 use barbless_domain::sensitive::marked_paths;
@@ -86,8 +86,8 @@ impl Attachments {
     /// Fails unless a render with these attachments is what the Application asks for.
     pub(crate) fn require_current(&self, intent: &Intent) -> Result<(), Failure> {
         match self.origin {
-            Origin::Spec | Origin::Record if intent.desired.deleting => Ok(()),
-            Origin::Spec if self.spec == intent.options.attachments => Ok(()),
+            Origin::Spec | Origin::Record if intent.input.observed.is_deleting => Ok(()),
+            Origin::Spec if self.spec == intent.input.attachments() => Ok(()),
             _ => Err(transient(Code::NotConfigured.failure("the attachments of the Application are not loaded"))),
         }
     }
@@ -104,12 +104,12 @@ pub(super) async fn load(
     if packages.env.id.is_module() {
         return Ok(Attachments::default());
     }
-    let spec = intent.options.attachments.clone();
-    if !intent.desired.deleting && intent.desired.version == package.manifest.version.to_string() {
+    let spec = intent.input.attachments();
+    if !intent.input.observed.is_deleting && intent.input.version() == package.manifest.version.to_string() {
         return Ok(Attachments { spec: spec.clone(), ..load_all(packages, package, spec.parse()?).await? });
     }
     let applied = history.iter().rfind(|it| it.is_authentic()).and_then(Record::identity).map(|it| it.attachments);
-    let is_needed = !intent.desired.deleting || applied.as_ref().is_some_and(|it| it.have_delete_hooks);
+    let is_needed = !intent.input.observed.is_deleting || applied.as_ref().is_some_and(|it| it.have_delete_hooks);
     let own = match applied {
         Some(applied) => Ok(applied.all.into_iter().map(|it| it.attachment).filter(|it| !it.is_required()).collect()),
         None => spec.parse(),

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure, Loaded};
-use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, rendering};
 use serde_json::Value;
@@ -58,9 +58,10 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     if let Some(other) = foreign.and_then(|it| it.package).filter(|_| !intent.is_uninstalling()) {
         return Err(transient(rendering::values_of_another_package(&packages.env.id, &other)).into());
     }
-    let is_new = !(packages.env.id.is_module() || intent.desired.recorded.has_begun() || intent.is_uninstalling());
+    let is_new =
+        !(packages.env.id.is_module() || intent.input.observed.recorded.has_begun() || intent.is_uninstalling());
     let kept = history.iter().rfind(|it| !it.written_by_helm).map(|it| &it.package.0);
-    if let Some(other) = kept.filter(|it| *it != name && is_new && !intent.desired.take_over) {
+    if let Some(other) = kept.filter(|it| *it != name && is_new && !intent.input.requests.take_over) {
         return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
     }
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
@@ -139,16 +140,15 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
     let patches = patches.only_of(&hooks);
-    let desired = &intent.desired;
-    let refused = packages.env.id.is_module() && desired.settings.is_null();
+    let wanted = intent.input.settings();
+    let refused = packages.env.id.is_module() && wanted.is_null();
     let restore = |settings| {
         let (package, settings) = over_helm_values(&candidate.package, settings, &data.helm_values);
         restored(package, settings, &patches)
     };
     // The settings of the object are meant for the version that it names.
-    let is_superseded = desired.version != candidate.package.manifest.version.to_string();
-    let settings =
-        if desired.settings.is_null() || is_superseded { &data.released_settings } else { &desired.settings };
+    let is_superseded = intent.input.version() != candidate.package.manifest.version.to_string();
+    let settings = if wanted.is_null() || is_superseded { &data.released_settings } else { wanted };
     packages.env.instance.redactor.add_settings(settings, Some(&candidate.package));
     let values = match restore(settings.clone()) {
         Ok((values, unfit)) if !refused => {

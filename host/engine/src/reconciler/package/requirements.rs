@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
-use barbless_domain::input::Intent;
 use barbless_domain::requirement::Platform;
 use barbless_domain::values::Patches;
 
@@ -42,7 +42,7 @@ pub(crate) async fn check_enabled(
     if package.enablers.is_empty() {
         return Ok(reasons);
     }
-    let settings = intent.desired.settings.clone();
+    let settings = intent.input.settings().clone();
     let own = values_of(Arc::clone(&package.package), settings, Patches::default(), None)
         .map_err(|problems| failure_of(&problems))?;
     let values = Arc::clone(&own.with_global(platform.global()).computed().values);

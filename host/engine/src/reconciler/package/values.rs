@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::attachment;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::identity::Gvk;
-use barbless_domain::input::Intent;
 use barbless_domain::package::{Package, Problem};
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
@@ -25,7 +25,7 @@ use crate::report::failure_of;
 /// Checks the settings and computes the values.
 pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Value) -> Result<(), Failure> {
     let mut helm_values = packages.data().helm_values.clone();
-    let take_over = intent.desired.take_over;
+    let take_over = intent.input.requests.take_over;
     if take_over {
         let history = records::read(&packages.env, intent, true).await.map_err(transient)?;
         (helm_values, _) = records::values(
@@ -45,14 +45,14 @@ pub(crate) async fn follow_helm_values(
     if packages.data().helm_values == *helm_values {
         return Ok(());
     }
-    let settings = intent.desired.settings.clone();
+    let settings = intent.input.settings().clone();
     Box::pin(configure_with(packages, settings, helm_values)).await
 }
 
 /// Computes the values again with these values of hooks.
 pub(crate) async fn replace_hook_values(packages: &Packages, intent: &Intent, patches: Patches) -> Result<(), Failure> {
     packages.data().unrestored = Some(patches);
-    let settings = intent.desired.settings.clone();
+    let settings = intent.input.settings().clone();
     configure(packages, intent, settings).await
 }
 

@@ -1,9 +1,9 @@
 //! Checks with dry runs that adopting a Helm release disturbs nothing.
 
 use barbless_cluster::{Cluster, Record, harmless, helm_marks};
+use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::input::Intent;
 use barbless_domain::release::adoption::{self, Adoption};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
 
@@ -16,7 +16,7 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
         chart: &helm.package,
         is_deployed: helm.status == ReleaseStatus::Deployed,
         objects: &helm.objects,
-        allows_changes: intent.options.adoption_allows_changes,
+        allows_changes: intent.input.requests.adoption_allows_changes,
     })
 }
 
@@ -27,7 +27,7 @@ pub(crate) async fn check(
     adoption: &Adoption<'_>,
     plan: &Plan,
 ) -> Result<(), Failure> {
-    let rules = conflict::read(&intent.desired.field_conflicts)?;
+    let rules = conflict::read(&intent.input.requests.field_conflicts)?;
     let dry_run = Cluster::new(harmless(env.cluster.client().clone())).with_record_source(records::source(env, intent));
     adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
 }
@@ -45,5 +45,5 @@ pub(crate) async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &
             marked.push(target);
         }
     }
-    adoption::check_unrecorded(&marked, intent.options.adoption_allows_changes)
+    adoption::check_unrecorded(&marked, intent.input.requests.adoption_allows_changes)
 }

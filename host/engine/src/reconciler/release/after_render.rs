@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::attachment::draft::{Change, Draft, Edits, commit};
 use barbless_domain::attachment::patch::Patch;
 use barbless_domain::attachment::{Attachment, Content};
 use barbless_domain::hook::Stage;
-use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{Rendered, without_lists};
 
@@ -23,7 +23,8 @@ pub(super) enum Step<'a> {
 /// The editors of a package, in order.
 pub(super) fn steps<'a>(package: &'a Arc<LoadedPackage>, intent: &Intent) -> Vec<Step<'a>> {
     let hooks = |package: &'a Arc<LoadedPackage>| {
-        let all = package.hooks.iter().filter(|it| !intent.desired.skip_hooks.iter().any(|name| name == it.name()));
+        let all =
+            package.hooks.iter().filter(|it| !intent.input.requests.skip_hooks.iter().any(|name| name == it.name()));
         let mut hooks =
             Vec::from_iter(all.filter_map(|it| Some((it.declaration.order_at(Stage::AfterRender)?, it.name()))));
         hooks.sort_unstable();

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use barbless_cluster::{DeployError, NewRevision};
-use barbless_domain::endpoint::endpoints;
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
-use barbless_domain::input::Intent;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history};
@@ -45,7 +44,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         set_aside: None,
         seed: planned.identity.seed.as_deref(),
         patches: &patches,
-        take_over: intent.desired.take_over,
+        take_over: intent.input.requests.take_over,
         kept_revisions: history::KEPT_REVISIONS,
     };
     let revision = (revision, patches.outputs());
@@ -91,7 +90,7 @@ pub(crate) async fn deploy(
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);
     release.cache().lasting = None;
-    let deadline = intent.options.release.timeout.unwrap_or(limits::APPLY_DEADLINE);
+    let deadline = intent.input.release().timeout.unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = rules;
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
@@ -100,8 +99,7 @@ pub(crate) async fn deploy(
     result.map_err(deploy_failure)?;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
-    release.publish_outputs(outputs);
-    release.cache().published = Some((settings, endpoints(plan.objects().map(|it| &it.object))));
+    release.publish(plan, settings, outputs).await;
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(())

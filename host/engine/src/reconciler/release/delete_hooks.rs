@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::Intent;
 use barbless_domain::event::Answer;
 use barbless_domain::grant::{self, Grant};
-use barbless_domain::input::Intent;
 use barbless_domain::release::{HelmHook, HookEvent};
 use barbless_domain::request::SKIP_DELETE_HOOKS;
 use serde_json::Value;

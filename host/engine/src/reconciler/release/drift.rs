@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
-use barbless_domain::input::Intent;
 
 use super::planning::planned;
 use super::{Release, executor, lasting};
@@ -15,7 +15,7 @@ use crate::reconciler::health;
 /// Compares the cluster with the release. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
     let mut report = DriftReport { missing: missing(release).await?, edits: Vec::new() };
-    let planned = release.cache().planned.clone().filter(|_| intent.options.drift.is_some());
+    let planned = release.cache().planned.clone().filter(|_| intent.input.detects_drift());
     // While a rollback holds, the last plan is not what is deployed.
     let applied = planned.filter(|it| !it.facts().released.is_some_and(|last| last.holds_against(&it.plan.digest)));
     let Some(plan) = applied.map(|it| Arc::clone(&it.plan)) else { return Ok(report) };
@@ -43,12 +43,13 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
 
 /// Renders again, and undoes edits without a new revision if the result is the deployed one.
 pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectEdit]) -> Result<Correction, Answer> {
-    let planned = Box::pin(planned(release, intent, intent.desired.maintenance, intent.desired.take_over)).await?;
+    let planned =
+        Box::pin(planned(release, intent, intent.input.is_in_maintenance(), intent.input.requests.take_over)).await?;
     if !planned.is_deployed() {
         return Ok(Correction::RenderChanged);
     }
     // No object is deleted, and the executor skips an edit whose correction would scale PVCs away.
-    let data = (DeletionRule::NeedsApproval(intent.desired.generation), DataAtRisk::default());
+    let data = (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default());
     let admitted = Box::pin(planned.proposal.admit(&release.gate, data)).await?;
     let (rules, mut corrected) = (intent.drift_rules(admitted.plan())?, Vec::new());
     for edit in edits {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, SuspendedRelease, helm_marks};
+use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::input::Intent;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
 use barbless_domain::request::ROTATE_SECRETS;
 use barbless_template::{GeneratedValues, ReleaseState};
@@ -56,7 +56,7 @@ pub(super) async fn load(
     env.instance.redactor.add_texts(state.values.secrets());
     // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
     if !state.values.is_empty() && Record::awaiting_adoption(history).is_none() {
-        let requests = intent.options.rotations.clone();
+        let requests = intent.input.requests.rotations.clone();
         for item in requests.difference(&identity.rotations) {
             let (secret, key) = rendering::rotation_target(item);
             if !state.values.rotate(secret, key) {
@@ -71,7 +71,7 @@ pub(super) async fn load(
         identity.rotations = requests;
     } else if state.values.is_empty() && state.import_from.is_empty() {
         // The values will be new anyway. Rotating them at the next render would lock out a database that already uses them.
-        identity.rotations.clone_from(&intent.options.rotations);
+        identity.rotations.clone_from(&intent.input.requests.rotations);
     }
     Ok(state)
 }
@@ -134,7 +134,7 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
     if lost.is_empty() {
         return Ok(manifests);
     }
-    let keeps = renderer.intent.options.keeps_secrets;
+    let keeps = renderer.intent.input.requests.keeps_secrets;
     if keeps {
         state.import_from.retain(|old| !secrets.iter().any(|live| old["kind"] == "Secret" && name(old) == name(live)));
         state.import_from.extend(secrets);
@@ -157,7 +157,9 @@ fn has_values_of(secret: &Value, id: &ApplicationId, intent: &Intent) -> bool {
     if !instance.is_null() {
         return *instance == *id.label();
     }
-    let is_asked = intent.desired.take_over && intent.options.adoption_allows_changes && intent.options.keeps_secrets;
+    let is_asked = intent.input.requests.take_over
+        && intent.input.requests.adoption_allows_changes
+        && intent.input.requests.keeps_secrets;
     is_asked && helm_marks(secret).is_some_and(|marks| marks.are_of(id))
 }
 

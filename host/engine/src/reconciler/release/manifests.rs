@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::Intent;
 use barbless_domain::attachment::draft::Change;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::input::Intent;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::apply_pins;
@@ -108,7 +108,7 @@ impl ReleaseRenderer<'_> {
 
     pub(super) fn plan_options(&self) -> PlanOptions {
         let drops_empty_values = !self.identity.keeps_empty_values;
-        PlanOptions { drops_empty_values, ..PlanOptions::of(&self.intent.options.release) }
+        PlanOptions { drops_empty_values, ..PlanOptions::of(&self.intent.input.release()) }
     }
 
     fn documents(&self) -> Documents {
@@ -262,7 +262,7 @@ impl ReleaseRenderer<'_> {
         };
         release.env.instance.redactor.add_texts(view.registry.iter().filter_map(|it| it["dockercfg"].as_str()));
         let (owner, package, state) = (Arc::clone(&release.env), Arc::clone(package), state.clone());
-        let spec = self.intent.options.release.clone();
+        let spec = self.intent.input.release();
         let rendering = release.env.services.sandbox.share().spawn_blocking(move || {
             let lookup = ClusterLookup::new(&owner, package.grant.clone(), RENDER_DEADLINE, capabilities);
             drop(owner);
@@ -290,10 +290,10 @@ impl ReleaseRenderer<'_> {
             Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
         });
         release.env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
-        if let Err(failure) = resources::check_scaling(&self.intent.desired.resource_requests, &objects) {
+        if let Err(failure) = resources::check_scaling(&self.intent.input.resource_requests(), &objects) {
             return Ok(Err(failure));
         }
-        for warning in resources::overlay(&self.intent.desired.resource_requests, &mut objects) {
+        for warning in resources::overlay(&self.intent.input.resource_requests(), &mut objects) {
             tracing::warn!(application = %id, "{warning}");
         }
         let mut at = at.clone();

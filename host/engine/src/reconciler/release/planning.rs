@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::Intent;
 use barbless_domain::approval::APPROVAL_REQUIRED;
 use barbless_domain::attachment::draft::{Change, with_edits};
-use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::input::Intent;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::{apply_pins, pin_annotations};
 use barbless_domain::release::spec::is_create_only;
@@ -147,7 +146,7 @@ pub(crate) async fn planned(
     let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
     let is_stored = stored.is_some();
     let mut identity = stored.unwrap_or_else(|| {
-        let name = intent.options.release.name.clone();
+        let name = intent.input.release().name;
         ReleaseIdentity::new(name.unwrap_or_else(|| default_release_name(&package.package, id.namespace(), id.name())))
     });
     follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
@@ -309,18 +308,18 @@ pub(crate) async fn render(
         }
         keep_state(release, last, identity.as_ref()).await;
     }
-    let published = release.packages.computed().filter(|_| unchanged).map(|computed| {
+    let settings = release.packages.computed().filter(|_| unchanged).map(|computed| {
         let mut data = release.packages.data();
         let settings = data.public_settings(intent, &computed.settings, Some(&planned.identity));
         // These documents make just the objects that are there: they count as applied.
         data.applied = Some(computed);
-        (settings, endpoints(planned.plan.objects().map(|it| &it.object)))
+        settings
     });
-    if unchanged {
-        release.publish_outputs(release.packages.patches().outputs());
+    if let Some(settings) = settings {
+        let outputs = release.packages.patches().outputs();
+        release.publish(&planned.plan, settings, outputs).await;
     }
     let mut data = release.cache();
-    data.published = published.or(data.published.take());
     data.lasting = last.map(|last| lasting(last.inventory()));
     data.next_renewal = planned.next_renewal.filter(|_| !held && !maintenance);
     data.planned = Some(Arc::new(planned));

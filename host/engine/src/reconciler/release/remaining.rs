@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use barbless_cluster::{Error, ReleaseError, Remaining};
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::hook::Stage;
-use barbless_domain::input::Intent;
 use barbless_domain::limits::{TIMEOUT_NAMES, UNINSTALL_DEADLINE};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ pub(super) fn is_deferred(release: &Release) -> bool {
 
 /// Waits until none of the deleted objects is terminating.
 pub(crate) async fn wait(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
-    let deadline = intent.options.release.timeout.unwrap_or(UNINSTALL_DEADLINE);
+    let deadline = intent.input.release().timeout.unwrap_or(UNINSTALL_DEADLINE);
     token.run_until_cancelled(Box::pin(poll(release, deadline))).await.ok_or(Answer::Cancelled)?.map_err(Answer::Failed)
 }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::{Intent, Retention};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
-use barbless_domain::input::{Intent, Retention};
 use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use barbless_domain::{gate as rules, limits};
@@ -81,7 +81,7 @@ pub(crate) async fn uninstall(
     let history = records::history(&release.env, intent).await?;
     let Some(mut record) = history.last().cloned() else {
         // A suspension has saved the state. From now on, only the PVCs keep it.
-        if intent.desired.deleting
+        if intent.input.observed.is_deleting
             && let Some(saved) = records::suspended(&release.env, intent, &history).await?
         {
             let is_needed = Box::pin(cluster.save_release_state(id, &saved)).await.map_err(cluster_failure)?;
@@ -114,7 +114,7 @@ pub(crate) async fn uninstall(
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
     let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
     let is_saved = Box::pin(records::save_for_resume(&release.env, &history, hook_values)).await?;
-    let deadline = intent.options.release.timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
+    let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
     release.cache().lasting = None;
@@ -126,7 +126,8 @@ pub(crate) async fn uninstall(
     reported.await;
     result.map_err(deploy_failure)?;
     // The garbage collector would do this too, but later.
-    if is_saved && intent.desired.deleting && cluster.suspended_release(id).await.is_ok_and(|it| it.is_none()) {
+    if is_saved && intent.input.observed.is_deleting && cluster.suspended_release(id).await.is_ok_and(|it| it.is_none())
+    {
         cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
     }
     Ok(())

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::{NewRevision, Record};
+use barbless_domain::application::Intent;
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::DataAtRisk;
-use barbless_domain::input::Intent;
 use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
@@ -163,7 +163,7 @@ async fn prepare_rollback<'a>(
     }
     // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
     let maintenance =
-        intent.desired.maintenance && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
+        intent.input.is_in_maintenance() && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
     let input = PlanInput {
         application: &release.env.id,
         package: &target.package.0,
@@ -180,7 +180,7 @@ async fn prepare_rollback<'a>(
         &release.gate,
         PlanOrigin { package, version, requested, grant, is_loaded: false, attachments },
         input,
-        PlanOptions::of(&intent.options.release),
+        PlanOptions::of(&intent.input.release()),
         Vec::new(),
     ))
     .await?;
@@ -231,7 +231,7 @@ async fn apply_rollback(
         owner: &release.env.services.owner,
         now: Timestamp::now(),
         rollback_of: Some(revision),
-        set_aside: revisions::set_aside(&last.stored(), &target.stored(), &intent.desired.version),
+        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version()),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,

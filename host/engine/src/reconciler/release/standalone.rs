@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::Intent;
 use barbless_domain::event::Released;
 use barbless_domain::hook::Stage;
-use barbless_domain::input::Intent;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_taken_back;
 use barbless_domain::values::orphan_kinds;
@@ -21,7 +21,7 @@ pub(super) fn mark(release: &Release, intent: &Intent, package: &Arc<LoadedPacka
     identity.uninstall_needs_package = identity.is_standalone
         && (has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) || has_orphans());
     if identity.is_standalone {
-        identity.helm_values = without_taken_back(&identity.helm_values, &intent.desired.settings);
+        identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
     }
 }
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::DataAtRisk;
-use barbless_domain::input::Intent;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
@@ -92,7 +92,7 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
     });
     let data = Box::pin(gate::data_at_risk(&release.env, intent, &removal, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(without_authority(removal).admit(&release.gate, data)).await?;
-    let deadline = intent.options.release.timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
+    let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
     let (options, reported) = reporting_options(release, deadline, token);
     let result = Box::pin(executor::remove_objects(cluster, &admitted, options)).await;
     reported.await;

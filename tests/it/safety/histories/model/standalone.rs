@@ -5,8 +5,6 @@ use std::sync::Arc;
 use barbless::driver::instance::{Grants, Instance, Services};
 use barbless_cluster::{Cluster, SeenApplication};
 use barbless_domain::configuration::Configuration;
-use barbless_domain::event::Event;
-use barbless_domain::input::ApplicationInput;
 use barbless_domain::install::outcome;
 use barbless_domain::requirement::Platform;
 use serde_json::json;
@@ -33,7 +31,7 @@ pub(super) async fn install(cluster: &ModelCluster) {
     let client = Cluster::new(cluster.client()).with_local_application(&seen);
     let services = Services::temporary(client, cluster.sandbox.clone(), "barbless", facts);
     let handle = barbless::driver::start(services, instance);
-    handle.send(Event::Input(Box::new(ApplicationInput { options: seen.options(), desired: seen.desired }))).await;
+    handle.send(seen.event()).await;
     let app = handle.wait_for(|app| outcome(app).is_some()).await.unwrap();
     assert_eq!(outcome(&app), Some(Ok(())));
     handle.stop();

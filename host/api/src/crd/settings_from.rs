@@ -1,10 +1,10 @@
 //! The schema of `spec.settingsFrom`.
 
-use barbless_domain::settings_from::SettingsSource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApplicationSpec;
+use crate::settings_source::SettingsSource;
 
 /// A key of a Secret or ConfigMap, or an output of an Application, that holds settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -44,14 +44,12 @@ impl ApplicationSpec {
     /// The entries of `settingsFrom`.
     #[must_use]
     pub fn settings_sources(&self) -> Vec<SettingsSource> {
-        let sources = self.settings_from.iter().cloned().map(|reference| {
-            let mut source = SettingsSource::default();
-            source.kind = format!("{:?}", reference.kind);
-            source.name = reference.name;
-            source.values_key = reference.values_key;
-            source.target_path = reference.target_path;
-            source.optional = reference.optional.unwrap_or_default();
-            source
+        let sources = self.settings_from.iter().cloned().map(|reference| SettingsSource {
+            kind: format!("{:?}", reference.kind),
+            name: reference.name,
+            values_key: reference.values_key,
+            target_path: reference.target_path,
+            optional: reference.optional.unwrap_or_default(),
         });
         sources.collect()
     }

@@ -1,8 +1,9 @@
 //! The schemas of `spec.patches`, `spec.hooks` and `spec.extensions`. `barbless_domain::attachment` reads the entries.
 
-use barbless_domain::attachment::{HOOKS_MAX, PATCHES_MAX};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
+
+use crate::limits::{HOOKS_MAX, PATCHES_MAX};
 
 fn text(description: &str) -> Value {
     json!({"type": "string", "description": description})

@@ -9,7 +9,7 @@ pub use table::AREAS;
 #[doc(hidden)]
 pub use table::Code;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 
 impl Code {
     /// The code as users see it.

@@ -1,9 +1,9 @@
 //! The schemas of ApplicationApproval and of `status.pendingApproval`.
 
-use barbless_domain::grant::Permission;
-use kube::CustomResource;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
+
+use crate::permission::Permission;
 
 pub(super) fn permissions(_: &mut SchemaGenerator) -> Schema {
     let list = |description| json_schema!({"type": "array", "items": {"type": "string"}, "description": description});
@@ -19,15 +19,19 @@ pub(super) fn permissions(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// Approves a package and its permissions for applications whose grant has `asApproved`.
-#[derive(CustomResource, Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[kube(
-    group = "deckhouse.io",
-    version = "v1alpha1",
-    kind = "ApplicationApproval",
-    printcolumn(name = "Package", type_ = "string", json_path = ".spec.packageName"),
-    printcolumn(name = "Repository", type_ = "string", json_path = ".spec.packageRepositoryName"),
-    printcolumn(name = "Namespaces", type_ = "string", json_path = ".spec.namespaces"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[cfg_attr(feature = "kube", derive(kube::CustomResource))]
+#[cfg_attr(
+    feature = "kube",
+    kube(
+        group = "deckhouse.io",
+        version = "v1alpha1",
+        kind = "ApplicationApproval",
+        printcolumn(name = "Package", type_ = "string", json_path = ".spec.packageName"),
+        printcolumn(name = "Repository", type_ = "string", json_path = ".spec.packageRepositoryName"),
+        printcolumn(name = "Namespaces", type_ = "string", json_path = ".spec.namespaces"),
+        printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+    )
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [{

@@ -10,7 +10,7 @@ pub struct DriftDetection {
     pub mode: DriftMode,
     /// Objects and fields that others may edit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = barbless_domain::drift::IGNORE_RULES_MAX))]
+    #[schemars(length(max = crate::limits::IGNORE_RULES_MAX))]
     pub ignore: Vec<IgnoreRule>,
 }
 

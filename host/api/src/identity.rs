@@ -308,3 +308,21 @@ impl fmt::Display for ObjectRef {
         }
     }
 }
+
+/// Internal. The start of the name of a release record.
+#[doc(hidden)]
+pub const RELEASE_RECORD_PREFIX: &str = "sh.helm.release.v1.";
+
+/// Internal. Whether Helm stores release records in objects of this kind.
+#[doc(hidden)]
+#[must_use]
+pub fn can_hold_record(gvk: &Gvk) -> bool {
+    gvk.is_core("Secret") || gvk.is_core("ConfigMap")
+}
+
+/// Internal. Whether an object of this kind and name is a release record.
+#[doc(hidden)]
+#[must_use]
+pub fn is_release_record(gvk: &Gvk, name: &str, object: &serde_json::Value) -> bool {
+    can_hold_record(gvk) && (name.starts_with(RELEASE_RECORD_PREFIX) || object["type"] == "helm.sh/release.v1")
+}

@@ -1,0 +1,142 @@
+//! An Application as it was read, and the input of a reconciler that follows from it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use barbless_domain::application::{ApplicationInput, status};
+use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
+use barbless_domain::event::{Event, Recorded};
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::reason::Code;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::MalformedApplication;
+use crate::crd::{Application, FINALIZER};
+use crate::request::metadata;
+
+/// An Application that was seen.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SeenApplication {
+    /// Which.
+    pub id: ApplicationId,
+    /// Its uid, for Events.
+    pub uid: String,
+    /// The fields that release 0.1.0 had.
+    #[deprecated(since = "0.1.3", note = "read `application`, or use `SeenApplication::event`")]
+    #[allow(deprecated, reason = "the field is deprecated with its type")]
+    pub desired: barbless_domain::event::Desired,
+    /// The whole object.
+    pub application: Arc<Application>,
+}
+
+pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplication> {
+    let text = |field: &str| metadata(object, field).unwrap_or_default().to_owned();
+    let generation = object.pointer("/metadata/generation").and_then(Value::as_i64).unwrap_or_default();
+    let bad = |reason: Code, why: String| MalformedApplication {
+        namespace: text("namespace"),
+        name: text("name"),
+        generation,
+        reason: reason.as_str(),
+        why,
+    };
+    let id = ApplicationId::new(&text("namespace"), &text("name"));
+    let id = id.map_err(|error| bad(Code::BadName, error.to_string()))?;
+    let application = Application::deserialize(object).map_err(|error| bad(Code::BadApplication, error.to_string()))?;
+    let id = id.with_release(application.spec.release.as_ref().and_then(|it| it.name.as_deref()));
+    let id = id.map_err(|error| bad(Code::BadName, format!("spec.release.name: {error}")))?;
+    #[allow(deprecated, reason = "released programs read this field")]
+    let seen = SeenApplication {
+        id,
+        uid: text("uid"),
+        desired: (&input_of(&application)).into(),
+        application: Arc::new(application),
+    };
+    Ok(seen)
+}
+
+fn input_of(application: &Application) -> ApplicationInput {
+    let Application { metadata, spec, status } = application;
+    let none = BTreeMap::new();
+    let annotations = metadata.annotations.as_ref().unwrap_or(&none);
+    let generation = metadata.generation.unwrap_or_default();
+    let mut input = ApplicationInput::of_object(spec.clone(), annotations, status.as_ref(), generation);
+    input.observed.is_deleting = metadata.deletion_timestamp.is_some();
+    input
+}
+
+impl SeenApplication {
+    /// Whether the [`FINALIZER`] is on it.
+    #[must_use]
+    pub fn has_finalizer(&self) -> bool {
+        self.application.metadata.finalizers.iter().flatten().any(|it| it == FINALIZER)
+    }
+
+    /// The event that tells a reconciler of this object. `spec.settingsFrom` and `spec.dependsOn` are not evaluated.
+    #[must_use]
+    pub fn event(&self) -> Event {
+        let mut input = self.input();
+        // The reconciler then finds out whether the deletion keeps the release.
+        input.observed.is_partial = input.observed.is_deleting;
+        Event::Input(Box::new(input))
+    }
+}
+
+#[doc(hidden)]
+impl SeenApplication {
+    /// Internal. What the object alone says.
+    #[must_use]
+    pub fn input(&self) -> ApplicationInput {
+        input_of(&self.application)
+    }
+
+    /// Internal. `metadata.generation`.
+    #[must_use]
+    pub fn generation(&self) -> i64 {
+        self.application.metadata.generation.unwrap_or_default()
+    }
+
+    /// Internal. Whether it is being deleted.
+    #[must_use]
+    pub fn is_deleting(&self) -> bool {
+        self.application.metadata.deletion_timestamp.is_some()
+    }
+
+    /// Internal. The step of its deletion that is stored.
+    #[must_use]
+    pub fn deletion_step(&self) -> Option<DeletionStep> {
+        self.application.status.as_ref().and_then(status::deletion_step)
+    }
+
+    /// Internal. What its status says.
+    #[must_use]
+    pub fn recorded(&self) -> Recorded {
+        self.application.status.as_ref().map(status::recorded).unwrap_or_default()
+    }
+
+    /// Internal. Whether this is an earlier state of the object than `other`.
+    #[must_use]
+    pub fn is_older_than(&self, other: &Self) -> bool {
+        let version = |it: &Self| it.application.metadata.resource_version.as_ref()?.parse::<u128>().ok();
+        self.generation() < other.generation() || version(self).zip(version(other)).is_some_and(|(a, b)| a < b)
+    }
+
+    /// Internal. Its readiness and dependencies, without its grant.
+    #[must_use]
+    pub fn dependency_node(&self) -> DependencyNode {
+        let conditions = || self.application.status.iter().flat_map(|it| &it.conditions);
+        let holds = |kind: &str| conditions().any(|it| it.kind == kind && it.status == "True");
+        let is_current = self.recorded().generation == self.generation() && !self.is_deleting();
+        let depends_on = self.application.spec.depends_on.iter().map(|it| ApplicationRef {
+            namespace: it.namespace.clone().unwrap_or_else(|| self.id.namespace().to_owned()),
+            name: it.name.clone(),
+        });
+        DependencyNode {
+            // `Ready` stays true while the old version serves in place of an upgrade that is stuck.
+            is_ready: is_current && holds("Ready") && !holds("Stalled"),
+            depends_on: depends_on.collect(),
+            granted_namespaces: Vec::new(),
+        }
+    }
+}

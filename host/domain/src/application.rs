@@ -1,0 +1,13 @@
+//! Internal. An Application as the input of [`crate::pipeline::step`], and its status as the output.
+
+pub(crate) mod changes;
+mod input;
+mod intent;
+mod requests;
+mod retention;
+pub mod status;
+
+pub use input::{ApplicationInput, Observed};
+pub use intent::{Intent, ReconcileMode};
+pub use requests::AnnotationRequests;
+pub use retention::{Retention, UnclaimedRelease};

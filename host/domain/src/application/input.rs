@@ -1,0 +1,209 @@
+//! Everything that a reconciler is told about its application.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenance, UpdateMode};
+use serde_json::{Value, json};
+
+use super::{AnnotationRequests, Retention, status};
+use crate::attachment::AttachmentSpec;
+use crate::depends_on::DependencyStatus;
+use crate::drift::DriftPolicy;
+use crate::event::{Failure, Recorded, RefusedRequest};
+use crate::pipeline::DeletionStep;
+use crate::reason::Code;
+use crate::release::spec::ReleaseSpec;
+use crate::resources::ResourceRequest;
+use crate::update::UpdateSpec;
+
+#[cfg(test)]
+mod tests;
+
+static NO_SETTINGS: LazyLock<Value> = LazyLock::new(|| json!({}));
+
+/// An Application as its reconciler sees it. A module has one too, made of its Module and its ModuleConfig.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ApplicationInput {
+    /// The spec. Its `settings` include those of `settingsFrom`, and its version is the one that automatic updates selected.
+    pub spec: ApplicationSpec,
+    /// The requests in its annotations.
+    pub requests: AnnotationRequests,
+    /// What is known about it beside the spec and the requests.
+    pub observed: Observed,
+    /// The fields and annotations that have no effect, with the reason. The status shows them.
+    pub refused: Vec<RefusedRequest>,
+}
+
+/// The metadata and status of an Application, and the state of the objects that it refers to.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Observed {
+    /// `metadata.generation`.
+    pub generation: i64,
+    /// Whether the object is being deleted.
+    pub is_deleting: bool,
+    /// The step at which an earlier process left the deletion.
+    pub deletion_step: Option<DeletionStep>,
+    /// What its status says. It counts when a process sees the object for the first time.
+    pub recorded: Recorded,
+    /// The state of each entry of `spec.dependsOn`. Only the operator evaluates them, so nothing else waits.
+    pub dependencies: Vec<DependencyStatus>,
+    /// Why a deletion of the object does not uninstall the release.
+    pub retention: Option<Retention>,
+    /// Changes when a script of `scriptFrom` does.
+    pub scripts_digest: String,
+    /// The revision that `spec.autoRollback` returns to.
+    pub automatic_rollback: Option<u32>,
+    /// Whether the input was converted from a released type that lacks most fields. They are then read from the cluster.
+    pub is_partial: bool,
+}
+
+/// Nothing is known, so the settings are unknown and not empty: defaults must not decide what is deleted.
+impl Default for ApplicationInput {
+    fn default() -> Self {
+        let spec = ApplicationSpec { settings: Some(Value::Null), ..ApplicationSpec::default() };
+        Self { spec, requests: AnnotationRequests::default(), observed: Observed::default(), refused: Vec::new() }
+    }
+}
+
+impl ApplicationInput {
+    /// The first generation of an Application without annotations.
+    #[must_use]
+    pub fn new(spec: ApplicationSpec) -> Self {
+        Self::of_object(spec, &BTreeMap::new(), None, 1)
+    }
+
+    /// The first generation of an application that has only a version and settings.
+    #[must_use]
+    pub fn of_version(version: &str, settings: Value) -> Self {
+        Self::new(ApplicationSpec {
+            package_version: version.to_owned(),
+            settings: Some(settings),
+            ..ApplicationSpec::default()
+        })
+    }
+
+    /// The input for the parts of an object that is not being deleted.
+    #[must_use]
+    pub fn of_object(
+        spec: ApplicationSpec,
+        annotations: &BTreeMap<String, String>,
+        stored: Option<&ApplicationStatus>,
+        generation: i64,
+    ) -> Self {
+        let (requests, mut refused) = AnnotationRequests::read(annotations);
+        refused.extend(ineffective_fields(&spec));
+        let observed = Observed {
+            generation,
+            deletion_step: stored.and_then(status::deletion_step),
+            recorded: stored.map(status::recorded).unwrap_or_default(),
+            ..Observed::default()
+        };
+        Self { spec, requests, observed, refused }
+    }
+
+    /// The input for a preview: no rollback is requested, and nothing is known of an earlier process.
+    #[must_use]
+    pub fn for_preview(mut self) -> Self {
+        self.requests.rollback_to = None;
+        self.observed.automatic_rollback = None;
+        self.observed.recorded = Recorded::default();
+        self
+    }
+
+    /// The version of the package, without a leading `v`.
+    #[must_use]
+    pub fn version(&self) -> &str {
+        let version = &self.spec.package_version;
+        version.strip_prefix('v').unwrap_or(version)
+    }
+
+    /// The settings: an empty map if there are none, and null if they are unknown.
+    #[must_use]
+    pub fn settings(&self) -> &Value {
+        self.spec.settings.as_ref().unwrap_or(&NO_SETTINGS)
+    }
+
+    /// Why the settings are unknown, if they are.
+    #[must_use]
+    pub fn without_settings(&self) -> Option<&Failure> {
+        let refused = self.refused.iter().find(|it| it.place == crate::values::SETTINGS);
+        refused.filter(|_| self.settings().is_null()).map(|it| &it.failure)
+    }
+
+    /// Whether its objects are not reconciled.
+    #[must_use]
+    pub fn is_in_maintenance(&self) -> bool {
+        self.spec.maintenance == Some(Maintenance::NoResourceReconciliation)
+    }
+
+    /// The revision to roll back to. A user's request takes precedence over an automatic rollback.
+    #[must_use]
+    pub fn rollback_to(&self) -> Option<u32> {
+        self.requests.rollback_to.or(self.observed.automatic_rollback)
+    }
+
+    /// `spec.release`, with its defaults.
+    #[must_use]
+    pub fn release(&self) -> ReleaseSpec {
+        self.spec.release.as_ref().map(ReleaseSpec::from).unwrap_or_default()
+    }
+
+    /// Whether `spec.driftDetection` is on.
+    #[must_use]
+    pub fn detects_drift(&self) -> bool {
+        self.spec.drift_detection.as_ref().is_some_and(|it| it.mode != DriftMode::Disabled)
+    }
+
+    /// `spec.driftDetection`, if it is on.
+    #[must_use]
+    pub fn drift(&self) -> Option<DriftPolicy> {
+        DriftPolicy::new(self.spec.drift_detection.as_ref()?)
+    }
+
+    /// `spec.patches`, `spec.hooks` and `spec.extensions`.
+    #[must_use]
+    pub fn attachments(&self) -> AttachmentSpec {
+        AttachmentSpec { scripts_digest: self.observed.scripts_digest.clone(), ..AttachmentSpec::from(&self.spec) }
+    }
+
+    /// `spec.resourceRequests`.
+    #[must_use]
+    pub fn resource_requests(&self) -> Vec<ResourceRequest> {
+        let requests = self.spec.resource_requests.iter().map(|request| ResourceRequest {
+            kind: format!("{:?}", request.kind),
+            name: request.name.clone(),
+            replicas: request.replicas,
+            containers: request.containers.iter().map(|it| (it.name.clone(), it.resources.clone())).collect(),
+        });
+        requests.collect()
+    }
+}
+
+/// The fields of a spec that are set and have no effect.
+fn ineffective_fields(spec: &ApplicationSpec) -> Vec<RefusedRequest> {
+    let mut refused = Vec::new();
+    if let Some(update) = &spec.update {
+        let policy = UpdateSpec::from(spec);
+        let no_source = (!policy.has_policy() && update.mode != UpdateMode::Manual).then(|| {
+            Code::UpdatesAreManual
+                .failure("it names no versions to follow, so none is installed automatically")
+                .hint("set spec.update.versions or spec.update.channel")
+        });
+        let failure = policy.problem().cloned().or(no_source);
+        refused.extend(failure.map(|failure| RefusedRequest { place: "spec.update".to_owned(), failure }));
+    }
+    refused.extend(spec.release.as_ref().and_then(ReleaseSpec::refusal));
+    let without_effect = |place: &str, hint: &str| RefusedRequest {
+        place: place.to_owned(),
+        failure: Code::FieldHasNoEffect.failure("has no effect").hint(hint),
+    };
+    if spec.settings_version.is_some() {
+        let hint = "settings are not converted: write them for the schema of spec.packageVersion";
+        refused.push(without_effect("spec.settingsVersion", hint));
+    }
+    if spec.release_channel.is_some() {
+        refused.push(without_effect("spec.releaseChannel", "to follow a channel, set spec.update.channel"));
+    }
+    refused
+}

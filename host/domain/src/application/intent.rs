@@ -1,0 +1,79 @@
+//! What an effect is performed with.
+
+use std::sync::Arc;
+
+use barbless_api::crd::CrdPolicy;
+
+use super::{ApplicationInput, Retention};
+use crate::event::Failure;
+use crate::release::Plan;
+use crate::release::conflict::{self, Rule};
+
+/// For how long an application is reconciled.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ReconcileMode {
+    /// For as long as its Application exists.
+    #[default]
+    Continuous,
+    /// Once, by a command. No hook runs on a schedule or an event. There is no Application, so the release record stores the
+    /// input, and a change of the input makes a revision even if the objects stay the same.
+    Once,
+}
+
+/// The input and the decisions that an effect is performed with, as of the step that asked for it.
+#[derive(Debug, Clone, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Intent {
+    /// The newest input.
+    pub input: Arc<ApplicationInput>,
+    /// For how long the application is reconciled.
+    pub mode: ReconcileMode,
+    /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
+    pub is_removal_explicit: bool,
+    /// Whether the first step of a deletion is stored.
+    pub is_deletion_begun: bool,
+    /// Set if the object is deleted and its release stays.
+    pub retention: Option<Retention>,
+}
+
+impl Intent {
+    /// Whether the application is being deleted, or an earlier process has begun to suspend it.
+    #[must_use]
+    pub fn is_uninstalling(&self) -> bool {
+        self.input.observed.is_deleting || self.input.observed.recorded.suspension_step.is_some()
+    }
+
+    /// Whether `spec.autoRollback` asked for the rollback to this revision.
+    #[must_use]
+    pub fn is_rollback_automatic(&self, revision: u32) -> bool {
+        self.input.requests.rollback_to.is_none() && self.input.observed.automatic_rollback == Some(revision)
+    }
+
+    /// The conflict rules of an apply, in order of precedence. `restoring` ends maintenance. `only_recreates` says that the
+    /// plan equals the deployed revision.
+    ///
+    /// # Errors
+    /// If the user's rules cannot be read.
+    pub fn conflict_rules(&self, plan: &Plan, restoring: &[Rule], only_recreates: bool) -> Result<Vec<Rule>, Failure> {
+        let mut rules = conflict::read(&self.input.requests.field_conflicts)?;
+        let drift = self.input.drift();
+        rules.extend(drift.iter().flat_map(|it| it.apply_rules(&plan.objects)));
+        rules.extend_from_slice(restoring);
+        if self.input.release().crds == Some(CrdPolicy::Replace) {
+            rules.extend(conflict::take_all(&plan.definitions));
+        }
+        rules.extend(drift.iter().filter(|_| only_recreates).flat_map(|it| it.recreation_rules(&plan.objects)));
+        Ok(rules)
+    }
+
+    /// The conflict rules of a drift check. They settle every conflict.
+    ///
+    /// # Errors
+    /// If the user's rules cannot be read.
+    pub fn drift_rules(&self, plan: &Plan) -> Result<Vec<Rule>, Failure> {
+        let mut rules = conflict::read(&self.input.requests.field_conflicts)?;
+        rules.extend(self.input.drift().iter().flat_map(|it| it.ignore_rules(&plan.objects)));
+        rules.extend(conflict::restoring(&plan.objects));
+        Ok(rules)
+    }
+}
